@@ -4,13 +4,15 @@ import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
 import { isExpired, isPrepared } from "../core/store/entry.ts";
 import type { PackedEntry } from "../core/store/packed-entry.ts";
-import type { Store } from "../core/store/store.ts";
+import type { MergeOptions, Store } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
 import type { MemoryShortage } from "./memory-shortage.ts";
 import { DamagedSnapshot, type SlotPiece } from "./snapshot-format.ts";
 
 /** The most memory that a stored entry takes beside its key and value. */
 const ENTRY_EXTRA_BYTES = 64;
+
+const RESTORED: MergeOptions = Object.freeze({ cold: true, belowFloor: true, isRestored: true });
 
 /** Marks a frame of the snapshot file that is damaged, so that its slot is dropped. */
 export interface DamagedPiece {
@@ -43,7 +45,8 @@ export class SlotLoader {
   get shortage(): MemoryShortage | undefined {
     if (this.#refusedBytes === 0) return undefined;
     const { bytesMax, pinnedBytes = 0 } = this.#store.stats();
-    return { memoryBytes: bytesMax, unevictableBytes: pinnedBytes + this.#refusedBytes };
+    const { transactionBytes } = this.#store.unevictableUsage();
+    return { memoryBytes: bytesMax, unevictableBytes: pinnedBytes + transactionBytes + this.#refusedBytes };
   }
 
   take(piece: SlotPiece | DamagedPiece): void {
@@ -73,7 +76,7 @@ export class SlotLoader {
       for (const entry of entries) {
         if (store.mergePacked?.(slot, entry, writtenMs) === true) continue;
         const whole = asLoaded(unpack(entry), this.#times);
-        const { status } = store.merge(slot, whole, writtenMs, { cold: true, belowFloor: true });
+        const { status } = store.merge(slot, whole, writtenMs, RESTORED);
         if (status === "full" && store.isUnevictable(whole) && !isExpired(whole, loadedMs))
           this.#refusedBytes += entry.keyBytes + (entry.valueBytes ?? 0) + ENTRY_EXTRA_BYTES;
         if (isPrepared(whole)) this.preparedKeys.push(whole.key);

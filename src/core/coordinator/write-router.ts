@@ -41,6 +41,7 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
+import { budgetRefusal } from "../quota/budget-admission.ts";
 import { persistentGrowth } from "../quota/persistent-write-size.ts";
 import { pinnedEditGrowth } from "../quota/pinned-collection-size.ts";
 import { pinnedGrowth } from "../quota/pinned-write-size.ts";
@@ -271,11 +272,16 @@ export class WriteRouter {
     this.run(running, now);
   }
 
-  /** Runs a write on this node. A write that adds pinned bytes must first pass the pinned-entry quota. */
+  /** Runs a write on this node. A write that adds unevictable bytes must first be admitted. */
   run(running: OwnWrite, now: Now): void {
     const { store, quota } = this.#context;
     const { request, slot } = running;
     this.#requestContext.pending++;
+    const refusal = budgetRefusal(request, this.#context);
+    if (refusal !== undefined) {
+      running.answer({ ...failure("ERR_FULL", refusal, request.attempt > 1), elsewhere: false }, now);
+      return;
+    }
     const { key, change } = request;
     const pinned =
       change.type === "edit"
@@ -523,7 +529,7 @@ function isLocalCommit({ change }: WriteRequest): boolean {
  */
 function pinnedFull(member: MemberId, { request }: OwnWrite, isVolatile: boolean): WriteResult {
   const what = isVolatile ? "Entries that are pinned or have no TTL" : "Pinned entries";
-  const message = `${what} fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
+  const message = `${what} fill half of the memory of node ${member}, or all that transactions leave: delete some, or give the nodes more memory`;
   const applied = request.attempt > 1 ? "maybe" : "no";
   return { status: "failed", code: "ERR_FULL", message, applied, elsewhere: false };
 }

@@ -1,6 +1,7 @@
 // Admission of pinned (never evicted) entries. They may use half of a node's memory: the node's *quota*. A
 // coordinator refuses a write that would exceed the quota of any replica of the key. It refuses before
-// sending anything, so the write is certainly not applied. Replicas store what was admitted.
+// sending anything, so the write is certainly not applied. Replicas store what was admitted. The quota is
+// smaller while transactions take most of the budget that they share (`store/unevictable-budget.ts`).
 //
 // Each node tells the others how much of its quota is free. Coordinators admit writes concurrently, so each
 // limits its in-flight pinned writes to a share of that free space, and queues the rest. The quota can then
@@ -12,6 +13,7 @@ import type { Outbox } from "../cluster/outbox.ts";
 import { PURGES } from "../messages/capabilities.ts";
 import type { Now } from "../state-machine.ts";
 import { PINNED_SHARE_MAX, type Store } from "../store/store.ts";
+import { admittedRoom } from "../store/unevictable-budget.ts";
 
 /**
  * The fraction of the free quota for pinned entries that all in-flight writes together may use. The rest is a
@@ -126,6 +128,7 @@ export class PinnedQuota {
   #ownQuota(): { readonly room: number; readonly quota: number } {
     const { bytesMax, pinnedBytes = 0 } = this.#parts.store.stats();
     const quota = Math.floor(bytesMax * PINNED_SHARE_MAX);
-    return { room: Math.max(0, quota - pinnedBytes), quota };
+    const budgetRoom = admittedRoom("pinned", this.#parts.store.unevictableUsage());
+    return { room: Math.min(budgetRoom, Math.max(0, quota - pinnedBytes)), quota };
   }
 }

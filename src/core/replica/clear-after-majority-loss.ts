@@ -7,7 +7,7 @@
 import type { Slot } from "../../base/ids.ts";
 import { stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Entry } from "../messages/values.ts";
-import { isEvictionExempt, isPinned, LOCK_KEPT_MS } from "../shared/entry-metadata.ts";
+import { isLock, LOCK_KEPT_MS } from "../shared/entry-metadata.ts";
 import type { Store } from "../store/store.ts";
 
 /**
@@ -41,5 +41,5 @@ export function mayBeHeldUnseen(
   const clearedMs = wallMsOf(clearedVersion);
   const leaseMs = lock.ttlMs - LOCK_KEPT_MS;
   if (wallMs >= clearedMs + leaseMs || !isForgettingVersion(clearedVersion)) return false;
-  return leaseMs > 0 && isEvictionExempt(lock) && !isPinned(lock);
+  return leaseMs > 0 && isLock(lock);
 }

@@ -52,7 +52,7 @@ export function recordKeyOf(id: string): string {
 //   40 to 47   lengths of the transaction record's key and of the old value (4 bytes each)
 //   48 on      the transaction record's key, the old value, the new value
 
-const HEAD_BYTES = 48;
+export const INTENT_HEADER_BYTES = 48;
 const LAYOUT = 2;
 const [HAD_VALUE, HAS_VALUE, IS_READ] = [16, 32, 64];
 /** Set only in a prepare request. Releases up to 0.4.0 ignore it. */
@@ -108,7 +108,7 @@ function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean):
   // If the transaction only read the key, the old and new values are equal, so only the old one is stored.
   const valueAfter = isRead ? undefined : after.value;
   const [beforeBytes, afterBytes] = [before.value?.length ?? 0, valueAfter?.length ?? 0];
-  const bytes = new Uint8Array(HEAD_BYTES + record.length + beforeBytes + afterBytes);
+  const bytes = new Uint8Array(INTENT_HEADER_BYTES + record.length + beforeBytes + afterBytes);
   const view = new DataView(bytes.buffer);
   bytes[0] = 0xc9;
   view.setUint32(1, bytes.length - 6);
@@ -126,9 +126,10 @@ function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean):
   view.setFloat64(32, preparedMs);
   view.setUint32(40, record.length);
   view.setUint32(44, beforeBytes);
-  for (let index = 0; index < record.length; index++) bytes[HEAD_BYTES + index] = record.charCodeAt(index);
-  if (before.value !== undefined) bytes.set(before.value, HEAD_BYTES + record.length);
-  if (valueAfter !== undefined) bytes.set(valueAfter, HEAD_BYTES + record.length + beforeBytes);
+  for (let index = 0; index < record.length; index++)
+    bytes[INTENT_HEADER_BYTES + index] = record.charCodeAt(index);
+  if (before.value !== undefined) bytes.set(before.value, INTENT_HEADER_BYTES + record.length);
+  if (valueAfter !== undefined) bytes.set(valueAfter, INTENT_HEADER_BYTES + record.length + beforeBytes);
   return bytes;
 }
 
@@ -142,10 +143,10 @@ const BROKEN: Prepared = Object.freeze({
 
 /** Decodes the value of a prepared entry. The result shares memory with `bytes`. */
 export function readPrepared(bytes: Uint8Array | undefined): Prepared {
-  if (bytes === undefined || bytes.length < HEAD_BYTES || bytes[6] !== LAYOUT) return BROKEN;
+  if (bytes === undefined || bytes.length < INTENT_HEADER_BYTES || bytes[6] !== LAYOUT) return BROKEN;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const flags = bytes[7]!;
-  const beforeAt = HEAD_BYTES + view.getUint32(40);
+  const beforeAt = INTENT_HEADER_BYTES + view.getUint32(40);
   const afterAt = beforeAt + view.getUint32(44);
   const before = {
     version: view.getFloat64(8),
@@ -159,7 +160,7 @@ export function readPrepared(bytes: Uint8Array | undefined): Prepared {
     value: (flags & HAS_VALUE) === 0 ? undefined : bytes.subarray(afterAt),
   };
   return {
-    record: asciiText(bytes.subarray(HEAD_BYTES, beforeAt)),
+    record: asciiText(bytes.subarray(INTENT_HEADER_BYTES, beforeAt)),
     preparedMs: view.getFloat64(32),
     before,
     after: (flags & IS_READ) === 0 ? after : before,

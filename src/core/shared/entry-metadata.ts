@@ -153,6 +153,10 @@ export function isPinned({ format, value }: Pick<Entry, "format" | "value">): bo
   return hasMetadata(format, value) && (value[7]! & PINNED) !== 0;
 }
 
+export function isLock(content: Pick<Entry, "format" | "value">): boolean {
+  return isEvictionExempt(content) && !isPinned(content);
+}
+
 /** Quickly tests a value's raw bytes for the no-eviction flag. May return a false positive. */
 export function mayBeEvictionExempt(view: DataView, valueAt: number, valueBytes: number): boolean {
   return (

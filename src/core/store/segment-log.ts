@@ -54,6 +54,7 @@ export class SegmentLog {
   readonly #open = new Int32Array(QUEUE_COUNT).fill(NONE);
   readonly #receiving = new Int32Array(QUEUE_COUNT).fill(NONE);
   readonly #liveBytes = new Float64Array(QUEUE_COUNT);
+  readonly #liveRecords = new Float64Array(QUEUE_COUNT);
   readonly #segments = new Int32Array(QUEUE_COUNT);
   #killed = 0;
   #lastRank = 0;
@@ -147,6 +148,10 @@ export class SegmentLog {
     return this.#liveBytes[queue]!;
   }
 
+  liveRecords(queue: Queue): number {
+    return this.#liveRecords[queue]!;
+  }
+
   oldest(queue: Queue): number {
     return this.#oldest[queue]!;
   }
@@ -224,6 +229,7 @@ export class SegmentLog {
     words[at] = words[at]! | DEAD;
     this.#killed++;
     this.#liveBytes[this.#queue[segment]!]! -= size;
+    this.#liveRecords[this.#queue[segment]!]!--;
     this.#live[segment]! -= size;
     if (this.#live[segment] === 0) this.#give(segment);
   }
@@ -263,6 +269,7 @@ export class SegmentLog {
     this.#used[segment] = offset + size;
     this.#live[segment]! += size;
     this.#liveBytes[this.#queue[segment]!]! += size;
+    this.#liveRecords[this.#queue[segment]!]!++;
     return this.refOf(segment, this.wordAt(segment, offset));
   }
 

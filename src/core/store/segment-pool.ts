@@ -9,6 +9,7 @@
 // highest arenas become idle.
 
 import { assert } from "../../base/assert.ts";
+import { OVERDRAFT_SHARE_MAX } from "./unevictable-budget.ts";
 
 const ARENA_SHIFT = 6;
 /** The number of segments in one arena (one ArrayBuffer). */
@@ -27,8 +28,11 @@ const NO_VIEW = new DataView(NO_BYTES.buffer);
 /** Allocates segments, numbered from 0, and translates addresses into positions in arenas. */
 export class SegmentPool {
   readonly segmentBytes: number;
-  /** The most segments that can ever be in use. */
+  /** The most segments that can be in use without an overdraft. */
   readonly countMax: number;
+  /** How many segments are lent on top of {@link countMax} and of the limit. */
+  #overdraft = 0;
+  readonly #overdraftMax: number;
   /** Every segment's number is below this. */
   readonly numberMax: number;
   /** Each arena (large buffer) as 32-bit words, as bytes and as a DataView. Empty once it is released. */
@@ -62,16 +66,33 @@ export class SegmentPool {
     this.#arenaBits = this.#unitBits + ARENA_SHIFT;
     this.#arenaMask = 2 ** this.#arenaBits - 1;
     this.countMax = countMax;
-    const arenas = Math.ceil(countMax / ARENA_SEGMENTS);
+    const addressable = 2 ** (32 - this.#unitBits);
+    this.#overdraftMax = Math.min(Math.ceil(countMax * OVERDRAFT_SHARE_MAX), addressable - countMax);
+    const arenas = Math.ceil((countMax + this.#overdraftMax) / ARENA_SEGMENTS);
     this.numberMax = arenas * ARENA_SEGMENTS;
     this.#isIdle = new Uint8Array(this.numberMax);
     this.#idleIn = new Uint8Array(arenas);
     this.#limit = countMax;
   }
 
-  /** Sets how many segments may be in use, at most {@link countMax}. */
+  /** Sets how many segments may be in use, at most {@link countMax}. An overdraft comes on top. */
   setLimit(limit: number): void {
-    this.#limit = Math.min(limit, this.countMax);
+    this.#limit = Math.min(limit, this.countMax) + this.#overdraft;
+  }
+
+  /** Raises the limit by up to `count` segments. Returns false if the overdraft is at its maximum. */
+  maybeOverdraw(count: number): boolean {
+    const lent = Math.min(count, this.#overdraftMax - this.#overdraft);
+    this.#overdraft += lent;
+    this.#limit += lent;
+    return lent > 0;
+  }
+
+  /** Lowers the overdraft, if there is one, by a segment that is free. */
+  repay(): void {
+    if (this.#overdraft === 0 || this.freeCount <= 0) return;
+    this.#overdraft--;
+    this.#limit--;
   }
 
   get inUse(): number {
@@ -91,7 +112,7 @@ export class SegmentPool {
 
   /** Whether at least two more segments are available if the soft limit ({@link setLimit}) is ignored. */
   get hasReserve(): boolean {
-    return this.#isRefused ? this.#idleCount > 1 : this.#inUse < this.countMax - 1;
+    return this.#isRefused ? this.#idleCount > 1 : this.#inUse < this.countMax + this.#overdraft - 1;
   }
 
   /** How many segments are allocated but not in use. */
@@ -160,9 +181,9 @@ export class SegmentPool {
     this.preallocate(this.#idleCount + 1);
   }
 
-  /** Takes a free segment, without zeroing it. Ignores the soft limit, but never exceeds {@link countMax}. */
+  /** Takes a free segment, without zeroing it. Ignores the soft limit ({@link setLimit}). */
   take(): number {
-    assert(this.#inUse < this.countMax, "a free segment in the pool");
+    assert(this.#inUse < this.countMax + this.#overdraft, "a free segment in the pool");
     this.#inUse++;
     if (this.#idleCount === 0) this.#addArena(this.#allocateOrThrow());
     const segment = this.#isIdle.indexOf(1, this.#idleFrom);
@@ -199,7 +220,7 @@ export class SegmentPool {
   }
 
   #canAddArena(): boolean {
-    return this.#releasedArenas.length > 0 || this.numberEnd < this.numberMax;
+    return this.#releasedArenas.length > 0 || this.numberEnd < this.countMax + this.#overdraft;
   }
 
   /** Allocates a buffer of segments, and throws if out of memory. For callers that cannot back out. */

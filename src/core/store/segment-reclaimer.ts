@@ -33,6 +33,8 @@ const RECORD_COST = 256;
 const COST_PER_USE = 2 ** 20;
 /** The most segments compacted in a row before eviction starts, because compaction may free nothing. */
 const COMPACTIONS_MAX = 4;
+/** If this many compactions in a row free no segment, the gaps are only the unused tails of segments. */
+const FUTILE_COMPACTIONS_MAX = 128;
 
 export interface ReclaimerHandlers {
   /** Called for an evicted value, before its record is removed. */
@@ -76,11 +78,15 @@ export class SegmentReclaimer {
   /** Works until `segments` segments are free. Returns false if that is impossible. */
   free(segments: number): boolean {
     let cost = 0;
+    let futile = 0;
+    let freeMax = this.#pool.freeCount;
     const roundsMax = COMPACTIONS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
     for (let round = 0; this.#pool.freeCount < segments; round++) {
-      if (round >= roundsMax) return false;
+      if (round >= roundsMax || futile >= FUTILE_COMPACTIONS_MAX) return false;
       if (!this.#hasVictim() && !this.#choose(round >= COMPACTIONS_MAX)) return false;
       cost += this.#empty(Number.POSITIVE_INFINITY, Math.floor(cost / COST_PER_USE));
+      futile = this.#isEvicting || this.#pool.freeCount > freeMax ? 0 : futile + 1;
+      freeMax = Math.max(freeMax, this.#pool.freeCount);
     }
     return true;
   }

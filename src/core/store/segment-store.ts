@@ -9,7 +9,7 @@
 // store.ts.
 //
 // Invariants, besides those rules:
-// 1. Between calls, the segments in use plus the ghost table fit in the budget.
+// 1. Between calls, the segments in use plus the ghost table fit in the budget and its overdraft.
 // 2. No returned value points into a segment: readers get copies, valid for as long as they hold them.
 // 3. No call scans more than a few segments: larger jobs are amortised over the calls that follow. The
 //    exceptions are storing a large value, which must free as much as it takes, and clearing a slot up to a
@@ -31,6 +31,7 @@ import {
   freshUntil,
   hasMetadata,
   isEvictionExempt,
+  isLock,
   isNegativeOrPlaceholder,
   mayBeEvictionExempt,
   withMetadataOf,
@@ -40,6 +41,7 @@ import {
   invalidatedEntryOf,
   isExpired,
   isPrepared,
+  isRecordKey,
   isSameVersion,
   isUnevictable,
   tombstoneOf,
@@ -102,6 +104,7 @@ import {
   type WalkPosition,
 } from "./store.ts";
 import { StoredCollections } from "./stored-collections.ts";
+import { INDEX_BYTES, type StoredKind, storedRoom, type UnevictableUsage } from "./unevictable-budget.ts";
 import { isValueHead } from "./value-head.ts";
 
 /** The largest store: record addresses have 32 bits and count in units of 8 bytes. */
@@ -139,6 +142,10 @@ const EAGER_DROP_MAX = 8;
 const IDLE_SHARE = 1 / 16;
 /** After a failed memory allocation, try again after this many sweeps (one to a few seconds). */
 const SWEEPS_PER_REFUSAL = 50;
+/** An overdraft grows by this share of the memory at a time, because each step follows a futile search. */
+const OVERDRAFT_STEP_SHARE = 1 / 64;
+/** An overdraft is repaid while more than this share of the memory is free or evictable. */
+const REPAID_ABOVE_SHARE = 1 / 16;
 
 const STORED: MergeResult = Object.freeze({ status: "stored" });
 const FULL: MergeResult = Object.freeze({ status: "full" });
@@ -405,9 +412,7 @@ export class SegmentStore implements Store {
     }
     const arrival = { slot, hash, entry, held };
     const result =
-      patch === undefined
-        ? this.#storeValue(arrival, options?.cold === true)
-        : this.#storePatch(arrival, patch);
+      patch === undefined ? this.#storeValue(arrival, options) : this.#storePatch(arrival, patch);
     if (result === STORED && this.#watch.watches(slot)) this.#watch.changed(slot, entry);
     return result;
   }
@@ -663,6 +668,7 @@ export class SegmentStore implements Store {
     this.#collections.sweep(wallMs);
     if (budget > 0) {
       this.#largeWanted *= LARGE_DECAY;
+      if (this.#spareBytes() > this.#options.bytesMax * REPAID_ABOVE_SHARE) this.#pool.repay();
       this.#reclaimer.work(budget * RECLAIM_PER_UNIT, { freeGoal: this.#sweepGoal() });
       this.#pool.maybeRelease(Math.ceil(this.#pool.countMax * IDLE_SHARE));
     }
@@ -671,8 +677,22 @@ export class SegmentStore implements Store {
 
   reserve(bytes: number): boolean {
     if (bytes > this.#options.bytesMax * RESERVED_SHARE_MAX) return false;
+    if (bytes > this.#reservedBytes && bytes > storedRoom("lock", this.unevictableUsage())) return false;
     this.#reservedBytes = bytes;
     return true;
+  }
+
+  unevictableUsage(): UnevictableUsage {
+    const log = this.#log;
+    const transactionBytes = log.liveBytes(TRANSACTIONS) + INDEX_BYTES * log.liveRecords(TRANSACTIONS);
+    const bytes = transactionBytes + log.liveBytes(PINNED) + INDEX_BYTES * log.liveRecords(PINNED);
+    return { bytesMax: this.#options.bytesMax, bytes, transactionBytes, reservedBytes: this.#reservedBytes };
+  }
+
+  /** The memory that is free or holds evictable values. */
+  #spareBytes(): number {
+    const freeBytes = this.#pool.freeCount * this.#pool.segmentBytes;
+    return freeBytes + this.#log.liveBytes(SMALL) + this.#log.liveBytes(MAIN);
   }
 
   stats(): StoreStats {
@@ -757,7 +777,8 @@ export class SegmentStore implements Store {
     if (this.invalidations.maybeHold(key, format, value)) this.#sweeper.invalidated();
   }
 
-  #storeValue({ slot, hash, entry, held }: Arrival, isCold: boolean): MergeResult {
+  #storeValue({ slot, hash, entry, held }: Arrival, options?: MergeOptions): MergeResult {
+    const isCold = options?.cold === true;
     const recordTable = this.#recordTable;
     const killed = this.#log.killed;
     const key = this.#key;
@@ -765,13 +786,43 @@ export class SegmentStore implements Store {
     const valueBytes = entry.value?.length ?? 0;
     if (recordTable.bytesFor(entry, { keyBytes: key.length, valueBytes, dueMs }) > this.#entryBytesMax)
       return FULL;
-    if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, hash)) return FULL;
+    const place = this.#unevictablePlaceOf(entry);
+    const hasRoom =
+      place === undefined && !this.#holdsUnevictable(held)
+        ? this.#makeRoom(valueBytes)
+        : this.#makeBudgetedRoom(entry, held, options?.isRestored === true);
+    if (!hasRoom || !recordTable.index.hasRoom(slot, hash)) return FULL;
     // Freeing memory may have moved or evicted the key's current record. If so, look it up again.
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
-    const { queue, uses } = this.#unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, isCold);
+    const { queue, uses } = place ?? this.#placeOf(replaced, hash, isCold);
     recordTable.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
     if (isCold && queue === MAIN && uses === 0) this.#listener.idle(slot, hash);
     return STORED;
+  }
+
+  #holdsUnevictable(ref: number): boolean {
+    const queue = ref === 0 ? undefined : this.#log.queueOf(ref);
+    return queue === PINNED || queue === TRANSACTIONS;
+  }
+
+  /** Makes room for a value that is unevictable or replaces such a one, by `unevictable-budget.ts`. */
+  #makeBudgetedRoom(entry: Entry, held: number, isRestored: boolean): boolean {
+    const valueBytes = entry.value?.length ?? 0;
+    const isUpdate = this.#holdsUnevictable(held);
+    const growth =
+      valueBytes + (isUpdate ? -this.#recordTable.lengthsOf(held).storedBytes : this.#key.length);
+    const kind = isRestored || growth <= 0 ? "owed" : storedKindOf(entry, isUpdate);
+    if (growth > 0 && this.isUnevictable(entry) && growth > this.#roomFor(kind)) return false;
+    const step = Math.ceil(this.#pool.countMax * OVERDRAFT_STEP_SHARE);
+    while (!this.#makeRoom(valueBytes)) if (kind !== "owed" || !this.#pool.maybeOverdraw(step)) return false;
+    return true;
+  }
+
+  /** An overdraft is for gaps and the index. The records must fit, as in any store of this size. */
+  #roomFor(kind: StoredKind): number {
+    const liveBytes = this.#log.liveBytes(PINNED) + this.#log.liveBytes(TRANSACTIONS);
+    const liveBytesMax = (this.#pool.countMax - FREE_MIN / 2) * this.#pool.segmentBytes;
+    return Math.min(liveBytesMax - liveBytes, storedRoom(kind, this.unevictableUsage()));
   }
 
   #storePatch({ slot, hash, entry, held }: Arrival, patch: Patch): MergeResult {
@@ -779,7 +830,7 @@ export class SegmentStore implements Store {
     if (isValueHead(entry) && held !== 0 && isSameVersion(recordTable.versionOf(held), patch.base)) {
       const { format, value } = bareValue(this.#collections.entryOf(held, entry.key));
       const whole = value && { ...entry, ...withMetadataOf(entry, { format, value }) };
-      if (whole !== undefined) return this.#storeValue({ slot, hash, entry: whole, held }, false);
+      if (whole !== undefined) return this.#storeValue({ slot, hash, entry: whole, held });
     }
     const open = this.#collections.patched(held, entry, patch);
     if (open === undefined)
@@ -804,7 +855,7 @@ export class SegmentStore implements Store {
       });
     } else {
       const whole = { ...entry, value: wholeValueOf(open) };
-      if (this.#storeValue({ slot, hash, entry: whole, held: replaced }, false) === FULL) return FULL;
+      if (this.#storeValue({ slot, hash, entry: whole, held: replaced }) === FULL) return FULL;
     }
     this.#collections.keep(entry.key, entry, open);
     return STORED;
@@ -963,6 +1014,12 @@ export class SegmentStore implements Store {
     const arrival = { slot, hash: hashAt(words, at), entry, held: ref };
     this.#storeTombstone(arrival, wallMs + this.#options.tombstoneTtlMs);
   }
+}
+
+function storedKindOf(entry: Entry, isUpdate: boolean): StoredKind {
+  if (isPrepared(entry)) return "transaction";
+  if (isUpdate || isRecordKey(entry.key)) return "owed";
+  return isLock(entry) ? "lock" : "pinned";
 }
 
 function isUnevictablePacked(entry: PackedEntry): boolean {

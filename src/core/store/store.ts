@@ -13,6 +13,7 @@
 // 4. A value reads as a miss from the moment it expires. It is kept as a tombstone, without its bytes, so
 //    that older writes of the key are still rejected.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
+//    `unevictable-budget.ts` limits the entries of rule 3, and says which of them may overdraw the budget.
 // 6. An invalidated entry (invalidation-table.ts) becomes a tombstone, even if it arrives after the rule.
 // 7. The store owns its bytes. It copies its input, and a value that it returns stays unchanged for as long
 //    as the caller holds it.
@@ -24,6 +25,7 @@ import type { Entry } from "../messages/values.ts";
 import type { EntryVersion } from "./entry.ts";
 import type { InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
 import type { PackedEntry } from "./packed-entry.ts";
+import type { UnevictableUsage } from "./unevictable-budget.ts";
 
 /** The largest share of the memory budget that {@link Store.reserve} sets aside. */
 export const RESERVED_SHARE_MAX = 0.25;
@@ -43,6 +45,8 @@ export interface MergeOptions {
    * node missed the write, rather than evicted or deleted it.
    */
   readonly belowFloor?: boolean;
+  /** The entry comes from this node's snapshot. If it is unevictable, it may overdraw the budget. */
+  readonly isRestored?: boolean;
   /** The entry's value is only an outline. The result is `newer` unless the store holds the patch's base. */
   readonly patch?: Patch;
 }
@@ -96,7 +100,7 @@ export type MergeResult =
   | { readonly status: "stored" }
   /** Rejected as too old. `heldVersion` is the key's stored version or, if absent, its slot's floor. */
   | { readonly status: "newer"; readonly heldVersion: number }
-  /** The entry alone is larger than the store's budget allows. */
+  /** The entry is too large for the store, or unevictable entries leave no room for it. */
   | { readonly status: "full" };
 
 export interface StoreStats {
@@ -347,8 +351,10 @@ export interface Store {
   /**
    * Sets aside `bytes` of the memory budget for data outside the store, replacing the previous amount. The
    * store frees that memory during later writes. Returns false, and changes nothing, if `bytes` exceeds
-   * {@link RESERVED_SHARE_MAX} of the budget.
+   * {@link RESERVED_SHARE_MAX} of the budget, or needs memory that unevictable entries hold.
    */
   reserve(bytes: number): boolean;
+  /** Constant cost. */
+  unevictableUsage(): UnevictableUsage;
   stats(): StoreStats;
 }
