@@ -49,7 +49,7 @@ describe("Coordinator.get", () => {
   test.each([
     "is not the first replica",
     "is behind",
-    "has a doubt about the slot",
+    "has flagged the slot for repair",
     "is warming",
     "was asked for a quorum",
   ])("reads from the other replicas when this node %s", (why) => {
@@ -59,7 +59,7 @@ describe("Coordinator.get", () => {
     for (const member of ["b", "c"])
       trio.put(member, entry({ key, value: bytes("new"), format: 1, version: version(2) }));
     if (why === "is behind") trio.isBehind = true;
-    if (why === "has a doubt about the slot") trio.a.slots.flagForRepair(slotOfKey(key));
+    if (why === "has flagged the slot for repair") trio.a.slots.flagForRepair(slotOfKey(key));
     if (why === "is warming") {
       trio.a.slots.reset();
       trio.a.slots.adopt(trio.a.ring, trio.a.view.self, false);

@@ -70,7 +70,7 @@ describe("planOf", () => {
   };
 
   test.each([
-    ["nobody wants anything", RING, undefined],
+    ["no member joins or leaves", RING, undefined],
     [
       "one is condemned and one joins: at once",
       [...RING, member("d"), member("e", CONDEMNED), { ...JOINER, id: "f" as MemberId }],
@@ -143,7 +143,7 @@ describe("planOf", () => {
       ["ad", "d warming, b left, c evicted"],
     ],
     [
-      "who leaves is dead: not before it is back or condemned",
+      "a leaving member is dead: waits until it returns or is condemned",
       [member("a"), member("b", { ...LEAVING, liveness: "dead" })],
       undefined,
     ],
@@ -154,7 +154,7 @@ describe("planOf", () => {
       ["ab", "c left"],
     ],
     [
-      "all who live leave: the lowest id of them stays",
+      "all live members leave: the lowest ID stays",
       [member("a", { liveness: "dead" }), member("b", LEAVING), member("c", LEAVING)],
       ["ab", "c left"],
     ],
@@ -191,18 +191,14 @@ describe("changesToEnact", () => {
   });
 
   test.each([
-    ["a member that stays has not rehearsed", withLate(member("b", { preparedRingId: "" })), false],
-    ["the joiner has not rehearsed", withLate({ ...JOINER, preparedRingId: OTHER }), false],
+    ["a remaining member has not pre-copied", withLate(member("b", { preparedRingId: "" })), false],
+    ["the joiner has not pre-copied", withLate({ ...JOINER, preparedRingId: OTHER }), false],
     [
-      "a dead member has not rehearsed",
+      "a dead member has not pre-copied",
       [...RING, member("d", LEAVING), member("e", { preparedRingId: "", liveness: "dead" })],
       true,
     ],
-    [
-      "a member that leaves has not rehearsed",
-      [...RING, member("d", { ...LEAVING, preparedRingId: "" })],
-      true,
-    ],
+    ["a leaving member has not pre-copied", [...RING, member("d", { ...LEAVING, preparedRingId: "" })], true],
     ["somebody alive is not settled", withLate(member("b", { settledRingId: OTHER })), false],
     [
       "somebody suspect is not settled",
@@ -210,17 +206,17 @@ describe("changesToEnact", () => {
       false,
     ],
     [
-      "somebody dead who stays is not settled",
+      "a remaining dead member is not settled",
       [...RING, member("d", LEAVING), member("e", { settledRingId: OTHER, liveness: "dead" })],
       false,
     ],
     [
-      "somebody dead who stays is settled",
+      "a remaining dead member is settled",
       [...RING, member("d", LEAVING), member("e", { liveness: "dead" })],
       true,
     ],
     [
-      "somebody dead who goes as well is not settled",
+      "a departing dead member is not settled",
       [...RING, member("d", LEAVING), member("e", { ...CONDEMNED, settledRingId: OTHER })],
       true,
     ],
@@ -245,12 +241,12 @@ describe("changesToEnact", () => {
       true,
     ],
     [
-      "somebody fills slots of the present ring, and has not rehearsed the next one",
+      "a member is copying slots of the current ring, and has not pre-copied the next",
       [...RING, member("d", CONDEMNED), member("e", { settledRingId: OTHER, preparedRingId: "" })],
       false,
     ],
     [
-      "one is condemned, and somebody dead who stays is not settled",
+      "one member is condemned, and a remaining dead member is not settled",
       [...RING, member("d", CONDEMNED), member("e", { settledRingId: OTHER, liveness: "dead" })],
       false,
     ],

@@ -145,9 +145,9 @@ describe("Replica.replicate", () => {
 
   test.each<{ name: string; over: Partial<Replicate>; needsRepair: boolean }>([
     { name: "another ring", over: { ringId: "0000000000000000" as RingId }, needsRepair: true },
-    { name: "an instant that is past", over: { notAfter: 1 }, needsRepair: true },
+    { name: "an expired deadline", over: { notAfter: 1 }, needsRepair: true },
     { name: "a clock ahead", over: { entry: entry({ version: version(9_000) }) }, needsRepair: true },
-    { name: "what it holds", over: { entry: entry({ version: version(-1) }) }, needsRepair: false },
+    { name: "an old version", over: { entry: entry({ version: version(-1) }) }, needsRepair: false },
   ])(
     "flags its slot for repair after refusing a write for $name: $needsRepair (6)",
     ({ over, needsRepair }) => {

@@ -65,7 +65,7 @@ describe("outcomes of repeated attempts", () => {
   test.each([
     // One replica does not answer, so a tombstone is left.
     { what: "found nothing", prepare: (trio: Trio) => void trio.lost.add("c") },
-    { what: "found what had expired", prepare: expire },
+    { what: "found an expired entry", prepare: expire },
   ])("a delete that $what returns the same result when it is retried", ({ prepare }) => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");

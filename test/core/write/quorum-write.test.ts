@@ -382,8 +382,8 @@ describe("A write without Paxos", () => {
     });
 
     test.each([
-      ["what was stored, when it is", 0, ["w"]],
-      ["nothing when others held what forbids it", 900, []],
+      ["the value when it is stored", 0, ["w"]],
+      ["nothing when its condition fails", 900, []],
     ] as const)("sends the next ring's new replicas %s", (_what, heldAt, told) => {
       const trio = new Trio(hashes, ["a", "b", "c", "d"], { hasPaxos: false });
       const key = trio.keyOf("a", "b", "c");
@@ -608,10 +608,10 @@ describe("A write without Paxos", () => {
     });
 
     test.each([
-      ["what it was decided on, under its own version", "5", [], "6"],
-      ["a write that it was decided without, anew on that", "6", [], "7"],
-      ["such a write where not everybody can be asked, not at all", "6", ["b"], undefined],
-    ] as const)("left on one replica is completed when others hold %s", (_what, held, lost, outcome) => {
+      ["is completed when the others hold its base value", "5", [], "6"],
+      ["is recomputed when the others hold another value", "6", [], "7"],
+      ["fails with applied: maybe when they hold another value and one is silent", "6", ["b"], undefined],
+    ] as const)("and stored on only one replica %s", (_what, held, lost, outcome) => {
       const trio = withoutPaxos();
       const key = trio.keyOf("a", "b", "c");
       for (const member of ["a", "b"])
