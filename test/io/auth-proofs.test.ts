@@ -25,7 +25,7 @@ describe("proveSecrets and secretsProved", () => {
   });
 
   test.each([
-    ["another conversation", proveSecrets(["a"], INPUT.slice(1))],
+    ["another handshake's proof", proveSecrets(["a"], INPUT.slice(1))],
     ["nothing", new Uint8Array(0)],
     ["half a proof", proveSecrets(["a"], INPUT).slice(0, 16)],
     ["a proof and a byte", Buffer.concat([proveSecrets(["a"], INPUT), Uint8Array.of(0)])],
