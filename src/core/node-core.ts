@@ -254,6 +254,7 @@ export class NodeCore implements Machine<Input, Effect> {
         monoMs: now.monoMs,
       }),
       copied: parts.copied,
+      paths: parts.outbox.paths,
       slots: parts.slots,
       slotsUnderReplicated: this.#countUnderReplicated(),
       slotsUnavailable: parts.outage.slotsUnavailable,
@@ -389,7 +390,7 @@ export class NodeCore implements Machine<Input, Effect> {
         parts.merge.rivalMet(input.node, now);
         break;
       case "refused":
-        parts.cluster.membership.connectionRefused(input.member, now);
+        parts.peers.refused(input.member, now);
         break;
       case "stop":
         parts.stop.begin(now);

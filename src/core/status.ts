@@ -3,6 +3,7 @@
 
 import { type MemberId, type RingId, SLOT_COUNT } from "../base/ids.ts";
 import { countOf } from "../base/text-table.ts";
+import { copyPathCounts, type PathCounts } from "./cluster/path-counts.ts";
 import type { SlotStates } from "./cluster/slot-states.ts";
 import type { LargeCollection } from "./collections/large-collections.ts";
 import { CLUSTER_CAPABILITIES } from "./messages/capabilities.ts";
@@ -66,6 +67,8 @@ export interface NodeStatus {
   readonly change: ChangeStatus;
   /** Data copied to this node since it started, for ring changes, restarts and anti-entropy. */
   readonly copied: Readonly<CopyCounts>;
+  /** Which paths this node's reads and writes have taken. Absent before 0.7.0. */
+  readonly paths?: PathCounts;
   /** How many of this node's slots are still being copied from other replicas. */
   readonly slotsWarming: number;
   /** For each feature that is off until all members support it, the members that do not. Missing in 0.1.0. */
@@ -170,6 +173,7 @@ export interface StatusInput {
   readonly lacking: (capability: string) => readonly MemberId[];
   readonly change: ChangeStatus;
   readonly copied: CopyCounts;
+  readonly paths: PathCounts;
   readonly slots: SlotStates;
   readonly slotsUnderReplicated: number;
   readonly slotsUnavailable: number;
@@ -212,6 +216,7 @@ export function nodeStatus(input: StatusInput): NodeStatus {
     members,
     change: input.change,
     copied: { ...input.copied },
+    paths: copyPathCounts(input.paths),
     slotsWarming: slots.warmingCount,
     lacking: Object.fromEntries(lacking.filter(([, ids]) => ids.length > 0)),
     slotsUnderReplicated,

@@ -58,6 +58,7 @@ import {
   TOPOLOGY_NEWS,
   TRANSACTIONS,
   TURNS,
+  VERSION_QUERIES,
   ZONE_GROUPS,
 } from "../core/messages/capabilities.ts";
 import type { Message, Path } from "../core/messages/message.ts";
@@ -117,6 +118,7 @@ export const FORMATION = "formation";
 const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
   ["0.5", [ZONE_GROUPS, TAG_CHECKSUMS, HASH_ORDER, COUNTER_EXPIRY, HEADS]],
   ["0.6", [DATA_VERSIONS, FOLLOW_RULES]],
+  ["0.7", [VERSION_QUERIES]],
 ]);
 
 /**
@@ -165,6 +167,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [REPORTS]: ["askReport", "report"],
   [LOADS]: ["invalidate", "invalidated"],
   [DATA_VERSIONS]: ["pendingCutoff"],
+  [VERSION_QUERIES]: ["versionQuery", "versionReply"],
   [TAG_CHECKSUMS]: ["invalidateRules"],
   [SNAPSHOTS]: ["pullLoaded", "pullNewer"],
   [EXACT]: ["promise", "promised", "decide"],

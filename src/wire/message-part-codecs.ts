@@ -15,6 +15,7 @@ import type { ChangedKey, ListenedTo } from "../core/messages/redis-server.ts";
 import type {
   Decide,
   DecidedOperation,
+  HeldVersion,
   ReadReplicaReply,
   RememberedOperation,
   RepeatedOperation,
@@ -259,6 +260,13 @@ export const operation = { opClient: count, opSeq: count, attempt: uint32 };
 export const decidedOperation = struct<DecidedOperation>({ ...operation, number: finite });
 export const repeatedOperation = struct<RepeatedOperation>(operation);
 export const rememberedOperation = struct<RememberedOperation>({ version: count, number: finite });
+
+export const heldVersion = struct<HeldVersion>({
+  version: count,
+  origin: uint32,
+  hasValue: bool,
+  clearedVersion: count,
+});
 
 export const changedKey = struct<ChangedKey>({ key, version: count, opClient: count, opSeq: count });
 

@@ -17,6 +17,7 @@ import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Listeners } from "../core/messages/redis-server.ts";
+import { QUERIED_KEYS_MAX } from "../core/messages/replicas.ts";
 import type { ClientReply, InvalidatedNames } from "../core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../core/messages/requests.ts";
 import type { FeedItem, FeedPlan, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
@@ -78,6 +79,7 @@ import {
   entry,
   errorCode,
   format,
+  heldVersion,
   known,
   listenedTo,
   memberRecord,
@@ -406,6 +408,8 @@ const PEER: Schemas<PeerMessage> = {
   ),
   pullLoaded: schema("pullLoaded", 110, { id, ringId, ...pulledSlots }, hasDigestPerSlot),
   pullNewer: schema("pullNewer", 112, { id, ringId, ...pulledSlots, since: count }, hasDigestPerSlot),
+  versionQuery: schema("versionQuery", 126, { id, ringId, keys: list(key, QUERIED_KEYS_MAX) }),
+  versionReply: schema("versionReply", 127, { id, held: list(optional(heldVersion), QUERIED_KEYS_MAX) }),
   catchUp: schema("catchUp", 27, { id }),
   catchUpReply: schema("catchUpReply", 28, { id, isDrained: bool, slots: slots(SLOT_COUNT) }),
   redisAddress: schema("redisAddress", 37, { address }),

@@ -453,7 +453,7 @@ describe("ClientCore with a write that a node refuses as late", () => {
     ]);
   });
 
-  test("set keeps its operation ID when it may have been applied", () => {
+  test("set keeps its operation ID, and tries the same node first, when it may have been applied", () => {
     const harness = Harness.connected();
     const [first, second] = harness.replicasOf("a");
     first!.answer = (request) => failure(request, "ERR_TIMEOUT", { applied: "maybe" });
@@ -463,7 +463,8 @@ describe("ClientCore with a write that a node refuses as late", () => {
 
     expect(attemptsOf(harness)).toEqual([
       [first!.id, 1, 1],
-      [second!.id, 1, 2],
+      [first!.id, 1, 2],
+      [second!.id, 1, 3],
     ]);
   });
 });

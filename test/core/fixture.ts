@@ -92,6 +92,7 @@ export function makeFixture(
     hasPurgeLogs: false,
     /** Whether the unreachable members may still run. */
     mayBeBypassed: false,
+    ended: [] as readonly string[],
     /** The members that have not announced support for a required feature. */
     lacking: [] as readonly MemberId[],
     newcomers: [] as readonly MemberId[],
@@ -112,6 +113,8 @@ export function makeFixture(
     isResponsive: (member) => usable.has(member),
     mayBeInSync: () => true,
     mayBeBypassed: () => change.mayBeBypassed,
+    hasEnded: (member) => change.ended.includes(member),
+    plannedRing: undefined,
     can: () => true,
     get previousRing() {
       return change.previousRing;

@@ -819,7 +819,7 @@ describe("NodeCore", () => {
 
   test.each([
     [200, "no peer", 0],
-    [300, "its peers", 2],
+    [500, "its peers", 2],
   ])("get after a stall of %i ms asks %s", (ms, _, expected) => {
     const cluster = started();
     const { ring, self } = cluster.nodes.get("n2")!.core.view;
@@ -827,7 +827,7 @@ describe("NodeCore", () => {
     cluster.answer(cluster.set("n1", key, "value"));
     let reads = 0;
     cluster.isLost = (_from, _to, kind) => {
-      if (kind === "read") reads++;
+      if (kind === "versionQuery") reads++;
       return kind === "catchUp";
     };
 

@@ -3,7 +3,7 @@
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { NodeLink } from "../../src/client/connections/node-link.ts";
-import { DeferredReads } from "../../src/core/read/deferred-reads.ts";
+import { ReadConfirmations } from "../../src/core/read/read-confirmations.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import type { Operation } from "../sim/client-adapter.ts";
 import { callAll } from "../sim/load.ts";
@@ -82,13 +82,14 @@ describe("2,000 calls a second on two cores", () => {
     ],
     [
       "nodes answer their backlog by quorum",
-      () => vi.spyOn(DeferredReads.prototype, "stalled").mockReturnValue(),
+      () => vi.spyOn(ReadConfirmations.prototype, "mayConfirm").mockReturnValue(false),
     ],
-  ])("do not recover from a stall of all nodes in a mutant where %s", (_, mutate) => {
+  ])("recover later from a stall of all nodes in a mutant where %s", (_, mutate) => {
+    const { slowestMs } = stall(ALL, {});
     const spy = mutate();
     onTestFinished(() => spy.mockRestore());
 
-    expect(stall(ALL, {}).slowestMs).toBeGreaterThan(800);
+    expect(stall(ALL, {}).slowestMs).toBeGreaterThan(slowestMs + 100);
   });
 });
 

@@ -12,6 +12,7 @@ import type { PeerMessage } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, WriteRequest } from "../../src/core/messages/requests.ts";
 import type { Change, Entry } from "../../src/core/messages/values.ts";
+import { answerVersionQuery } from "../../src/core/read/read-confirmations.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 import { BATCH_SEQ_MIN } from "../../src/core/store/entry.ts";
 import { FIRST_TRY } from "../first-try.ts";
@@ -207,6 +208,9 @@ export class Trio {
     switch (message.kind) {
       case "read":
         coordinator.readReplied(from, replica.read(message), now);
+        return;
+      case "versionQuery":
+        coordinator.versionsReplied(from, answerVersionQuery(message, this.node(from)), now);
         return;
       case "replicate": {
         const reply = replica.replicate(message, SELF, now);

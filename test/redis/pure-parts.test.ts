@@ -189,6 +189,8 @@ describe("ClusterMap", async () => {
     isResponsive: (member) => !down.has(member),
     mayBeInSync: () => true,
     mayBeBypassed: () => false,
+    hasEnded: () => false,
+    plannedRing: undefined,
     can: () => true,
     isMember: () => true,
     isCondemned: () => false,

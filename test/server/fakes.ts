@@ -2,6 +2,7 @@
 
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
+import { noPathCounts } from "../../src/core/cluster/path-counts.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
 import { NOT_ALONE } from "../../src/core/read/reads.ts";
@@ -49,6 +50,8 @@ export class ScriptedCore implements NodeMachine {
     isResponsive: () => true,
     mayBeInSync: () => true,
     mayBeBypassed: () => false,
+    hasEnded: () => false,
+    plannedRing: undefined,
     can: () => true,
     isSettled: true,
     newcomers: () => [],
@@ -105,6 +108,7 @@ export function aStatus(changes: Partial<NodeStatus> = {}): NodeStatus {
       slotsTotal: 0,
       elapsedMs: 0,
     },
+    paths: noPathCounts(),
     copied: { entriesTotal: 0, bytesTotal: 0, largest: { entries: 0, bytes: 0, ms: 0 } },
     slotsWarming: 0,
     slotsUnderReplicated: 0,

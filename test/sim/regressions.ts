@@ -58,8 +58,8 @@ export const REGRESSIONS: Readonly<
     fault: "a node learned of its eviction while it copied slots, found no sources, and emptied the slots",
   },
   "unknown outcome given up": {
-    scenario: "loading",
-    seed: 31010,
+    scenario: "contended-kill",
+    seed: 26,
     fault: "a set of unknown outcome waited until its timeout for a later write to settle it",
   },
 };

@@ -702,6 +702,17 @@ export const MESSAGE_ARBITRARIES = {
   stopping: fc.record({ kind: kind("stopping"), isStopping: fc.boolean(), isReply: fc.boolean() }),
   forget: fc.record({ kind: kind("forget"), version: count, isReply: fc.boolean() }),
   forgetSlots: fc.record({ kind: kind("forgetSlots"), version: count, slots: slots(40) }),
+  versionQuery: fc.record({ kind: kind("versionQuery"), id, ringId, keys: fc.array(key, { maxLength: 8 }) }),
+  versionReply: fc.record({
+    kind: kind("versionReply"),
+    id,
+    held: fc.array(
+      fc.option(fc.record({ version: count, origin: id, hasValue: fc.boolean(), clearedVersion: count }), {
+        nil: undefined,
+      }),
+      { maxLength: 8 },
+    ),
+  }),
   safetyQuery: fc.record({ kind: kind("safetyQuery"), sentMs: millis }),
   safetyReply: fc.record({
     kind: kind("safetyReply"),
@@ -784,6 +795,8 @@ export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(
   all.used,
   all.idle,
   all.pinnedRoom,
+  all.versionQuery,
+  all.versionReply,
   all.safetyQuery,
   all.safetyReply,
   all.stopping,

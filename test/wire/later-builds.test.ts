@@ -29,7 +29,7 @@ const KINDS = Object.keys(MESSAGE_ARBITRARIES) as Message["kind"][];
 const ADDED = [0, "later", null, [1, ["two"]], Uint8Array.of(3)];
 const GET: Message = { kind: "get", id: 1, key: "k", read: "one", want: "value", notAfter: 0 };
 /** Message kinds above all known ones. The first is encoded in one byte, and the second needs more. */
-const UNKNOWN_KINDS = [127, 5_000];
+const UNKNOWN_KINDS = [124, 5_000];
 
 function sourceOf(kind: string): Source {
   return [CLIENT, NODE, PEER, GOSSIP].find((source) => allowedFrom(source).has(kind))!;

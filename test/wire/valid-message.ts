@@ -490,6 +490,16 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   used: { keys: packedList(6) },
   idle: { keys: packedList(6) },
   pinnedRoom: { bytes: count },
+  versionQuery: { id: uint32, ringId, keys: listOf(key, 512) },
+  versionReply: {
+    id: uint32,
+    held: listOf(
+      (held) =>
+        held === undefined ||
+        shaped({ version: count, origin: uint32, hasValue: boolean, clearedVersion: count })(held),
+      512,
+    ),
+  },
   safetyQuery: { sentMs: millis },
   safetyReply: { sentMs: millis, ringId: or(ringId, none), isInSync: boolean },
   stopping: { isStopping: boolean, isReply: boolean },

@@ -12,7 +12,7 @@
 //
 // Invariants:
 // 1. A link is in `up`, sorted by address, exactly while its phase is `up`.
-// 2. A link that is up, not resting, and silent for `RECONNECT_SILENCE_MS` is dropped.
+// 2. A link that is up, not resting, and silent for its `silenceMsMax` is dropped.
 // 3. Only persistent links are dialled without a call that needs them.
 
 import { compareIds } from "../../base/ids.ts";
@@ -75,6 +75,10 @@ export class ConnectionPool {
 
   get up(): readonly NodeLink[] {
     return this.#up;
+  }
+
+  get areAllUp(): boolean {
+    return this.#up.length === this.#links.size;
   }
 
   get(address: string): NodeLink | undefined {
@@ -311,8 +315,8 @@ export class ConnectionPool {
     }
     // Use the same sum as `#recomputeDeadline`, which sets the timer. Another formula could round
     // differently, and the timer would then fire again and again without this condition becoming true.
-    if (now.monoMs >= link.lastHeardMs + RECONNECT_SILENCE_MS) {
-      this.#giveUp(link, `no answer to heartbeats for ${RECONNECT_SILENCE_MS} ms`, now, out);
+    if (now.monoMs >= link.lastHeardMs + link.silenceMsMax) {
+      this.#giveUp(link, `no answer to heartbeats for ${link.silenceMsMax} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {
       link.nextMs = this.#nextCheckMs(link, now.monoMs);
       this.#ping(link, now, out);
@@ -391,7 +395,7 @@ export class ConnectionPool {
     for (const link of this.#links.values()) {
       if (link.phase === "unused") continue;
       const isExpected = link.phase === "up" && !link.isResting;
-      const silentMs = isExpected ? link.lastHeardMs + RECONNECT_SILENCE_MS : Number.POSITIVE_INFINITY;
+      const silentMs = isExpected ? link.lastHeardMs + link.silenceMsMax : Number.POSITIVE_INFINITY;
       this.#dueAt(Math.min(link.nextMs, silentMs));
     }
   }

@@ -72,6 +72,10 @@ export class PeakLatency {
   #ms = 0;
   #sinceMs: number | undefined;
 
+  get ms(): number {
+    return this.#ms;
+  }
+
   sample(ms: number): void {
     if (ms > this.#ms) this.#ms = ms;
   }

@@ -88,7 +88,10 @@ export class CongestionWindow {
     const nodeDelayMs = excessMs - ownMs;
     const sizeMin = nodeDelayMs < LONG_DELAY_MS ? BATCHING_SIZE : LONG_DELAY_SIZE;
     // Lag in this process is not congestion: it never shrinks the window, but it does stop the growth.
-    if (excessMs < GROWTH_MS || this.#size < sizeMin) this.#grow(inFlight, nowMs);
+    // Nor does one quick read prove that there is room, while writes take long.
+    const hasRoom = this.#answerMs - this.baseMs - ownMs < LONG_DELAY_MS / 2;
+    if ((excessMs < GROWTH_MS || this.#size < sizeMin) && (hasRoom || this.#size < LONG_DELAY_SIZE))
+      this.#grow(inFlight, nowMs);
     else if (nodeDelayMs > DELAY_MS) {
       const factor = Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs));
       const hasShrunk = this.#size > sizeMin;

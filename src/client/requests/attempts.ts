@@ -12,6 +12,7 @@
 //    accepts an attempt of any size. Further calls wait in the link's queue. Long polls (lock and load waits)
 //    are not counted, or they would block calls that the node could answer at once. Nodes limit long polls.
 
+import { slotOfKey } from "../../base/hash.ts";
 import type { IdTable } from "../../base/id-table.ts";
 import type { TimerWheel } from "../../base/timer-wheel.ts";
 import { COUNTER_EXPIRY, HASH_ORDER, PATCHES } from "../../core/messages/capabilities.ts";
@@ -59,6 +60,8 @@ export interface AttemptsParts {
   readonly table: IdTable<Attempt | ReadGroup | FastPathWrite>;
   /** Creates a separate call for a read that was sent in a group. */
   makeCall(callId: number, request: CallRequest, times: ReadTimes): Call;
+  /** Fails a queued call if it has too little time left. Returns whether it did. */
+  maybeShed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): boolean;
   /** Tries to send a queued write straight to all replicas (the fast path). Returns whether it did. */
   sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean;
 }
@@ -165,6 +168,7 @@ export class Attempts {
     const bytes = link.answerWeight(get);
     const plan = { link, get, neverShed, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes };
     const group = new ReadGroup(plan);
+    group.mayHaveFailovers = read !== "any" && !links.areAllUp;
     alarms.set(group, Math.min(deadlineMs, attemptEndsMs, hedgeAtMs));
     return group;
   }
@@ -190,12 +194,14 @@ export class Attempts {
   }
 
   /**
-   * Whether the receiving node must coordinate a conditional write itself. It would normally forward the
-   * write to the key's first reachable replica. That is wrong if the client skipped that replica as slow or
-   * unhealthy.
+   * Whether the receiving node must coordinate a conditional or `async` write itself. It would normally
+   * forward the write to the key's first reachable replica. That is wrong if the client skipped that replica
+   * as slow or unhealthy.
    */
   #isDecidedThere(call: Call, link: NodeLink): boolean {
-    return isConditionalWrite(call.request) && this.#parts.router.bypassesReplica(call, link);
+    const { request } = call;
+    const isAsync = request.kind === "write" && (request.write ?? this.#parts.view.defaultWrite) === "async";
+    return (isAsync || isConditionalWrite(request)) && this.#parts.router.bypassesReplica(call, link);
   }
 
   /** Returns the unanswered attempt with this request ID, if it was sent on the link. */
@@ -259,7 +265,13 @@ export class Attempts {
     if (!(group instanceof ReadGroup) || group.plan.link !== link) return false;
     link.answered(group.plan.sentMs, now, ownMs);
     link.answerBytes.sample(message.value.length);
-    const callId = this.#take(group, group.indexOf(id));
+    const index = group.indexOf(id);
+    if (
+      group.mayHaveFailovers &&
+      this.#parts.router.bypassesReplica({ slot: slotOfKey(group.keyAt(index)) }, link)
+    )
+      this.#parts.counts.failovers++;
+    const callId = this.#take(group, index);
     out.push({ kind: "settle", callId, result: message, address: link.address });
     this.#release(id, link, group.plan.bytes, now, out);
     return true;
@@ -297,6 +309,7 @@ export class Attempts {
       const call = link.queue.next as Call;
       if (!link.hasRoom(link.weightOf(call.request))) return;
       link.queue.delete(call);
+      if (this.#parts.maybeShed(call, link, now, out)) continue;
       if (!this.#parts.sendDirect(call, now, out)) this.send(call, link, now, out);
     }
   }

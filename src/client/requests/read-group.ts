@@ -31,6 +31,8 @@ export class ReadGroup implements Alarmed {
   readonly plan: GroupPlan;
   /** The number of reads in the group that are still unanswered. */
   size = 0;
+  /** Whether some reads may have been sent here because their first replica was not connected. */
+  mayHaveFailovers = false;
   /** When the group's timer fires: the earliest hedge, attempt timeout or deadline. */
   alarmMs = Number.POSITIVE_INFINITY;
   alarmPrevious: Alarmed | undefined;

@@ -15,6 +15,7 @@ import { CacheError } from "../../base/errors.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { TimerWheel } from "../../base/timer-wheel.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
+import { STALL_MS } from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { NodeLink } from "../connections/node-link.ts";
@@ -75,6 +76,14 @@ export class RetryPolicy {
   begin(call: Call, now: Now, out: ClientEffect[]): void {
     if (now.monoMs >= call.deadlineMs) this.#expire(call, now, out);
     else this.#attempt(call, now, out);
+  }
+
+  /** Fails a call that leaves its queue too late for an answer, so that the node spends no work on it. */
+  maybeShed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): boolean {
+    const neededMs = Math.min(2 * link.meanLatency.ms, call.allowedMs / 2);
+    if (call.neverShed || call.isUnanswered || now.monoMs + neededMs < call.deadlineMs) return false;
+    this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);
+    return true;
   }
 
   /** Retries a failed fast-path write (one sent straight to all replicas) through a coordinator node. */
@@ -309,9 +318,14 @@ export class RetryPolicy {
     call.refusedBy = "";
     // Retry only if the latest attempt failed. If an older one failed, the retry is already in flight.
     if (call.current !== attempt) return;
-    if (hasExpiredUnstarted(attempt, failure, now)) {
-      this.#parts.counts.retries++;
-      call.startOver(this.#parts.nextOpSeq());
+    if (hasExpiredThere(attempt, failure, now)) {
+      link.answered(attempt.sentMs, now, this.#ownMs);
+      if (call.applied === "no") {
+        this.#parts.counts.retries++;
+        call.startOver(this.#parts.nextOpSeq());
+      } else {
+        call.beginRound();
+      }
     }
     this.#attempt(call, now, out);
   }
@@ -437,14 +451,15 @@ function isFaultOfNode({ call, number }: Attempt): boolean {
 }
 
 /**
- * Whether a write's only attempt waited out its time in a stalled node, and had no effect. The write can then
- * start over there as a new operation. A retry at another node would need all of Paxos.
+ * Whether a write's first attempt waited out its time in a busy or stalled node. The write then goes to that
+ * node again, as a new operation if it had no effect. Another node would need all of Paxos, and would compete
+ * with this one for the key.
  */
-function hasExpiredUnstarted({ call, link, sentMs }: Attempt, { code }: Failure, now: Now): boolean {
-  const isFirst = call.request.kind === "write" && call.attemptCount === 1 && call.rounds === 0;
-  return (
-    isFirst && code === "ERR_TIMEOUT" && call.applied === "no" && !link.mayBeTransferring(sentMs, now.monoMs)
-  );
+function hasExpiredThere({ call, link, sentMs }: Attempt, { code }: Failure, now: Now): boolean {
+  if (call.request.kind !== "write" || call.attemptCount > 1 || code !== "ERR_TIMEOUT") return false;
+  // A node whose clock has stopped would refuse it again and again, at once.
+  const mayRepeat = call.rounds === 0 || now.monoMs - sentMs >= STALL_MS;
+  return mayRepeat && !link.mayBeTransferring(sentMs, now.monoMs);
 }
 
 /** Releases a load lease (the right to load a key) that a node granted after the call had ended. */

@@ -69,17 +69,18 @@ export class Router {
 
   /**
    * Picks the node for a read's first attempt; a cheaper form of {@link Router.pick}. Depending on `read`, it
-   * picks the nearest replica, the less loaded of two random replicas, or the key's first replica if healthy.
+   * picks the nearest replica, the less loaded of two random replicas, or the first connected one if healthy.
    */
   first(slot: Slot, read: ReadScope | "nearest", nowMs: number): NodeLink | undefined {
     const list = this.#view.preferenceList(slot);
     if (read === "nearest") return this.#nearest(list, nowMs);
     if (read === "any") return this.#betterOfTwo(list, nowMs);
-    const id = list[0];
-    if (id === undefined || !this.#view.isHealthy(id)) return undefined;
-    const link = this.#linkTo(id, nowMs);
-    const isWell = link?.phase === "up" && link.isResponsive && !link.isEjected(nowMs);
-    return isWell ? link : undefined;
+    for (const id of list) {
+      const link = this.#linkTo(id, nowMs);
+      if (link?.phase !== "up") continue;
+      return this.#view.isHealthy(id) && link.isResponsive && !link.isEjected(nowMs) ? link : undefined;
+    }
+    return undefined;
   }
 
   /** A healthy, untried replica for a hedged read. */
@@ -91,7 +92,7 @@ export class Router {
    * Whether `chosen` differs from the key's first connected replica. The router skips that replica if it is
    * slow, silent or reported unhealthy. One whose connection was lost counts too: peers may still reach it.
    */
-  bypassesReplica(call: Call, chosen: NodeLink): boolean {
+  bypassesReplica(call: Pick<Call, "slot">, chosen: NodeLink): boolean {
     for (const id of this.#view.preferenceList(call.slot)) {
       const member = this.#view.member(id);
       const link = member && this.#links.get(member.address);

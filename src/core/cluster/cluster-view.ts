@@ -10,6 +10,7 @@ export interface ClusterView {
   readonly ring: Ring | undefined;
   /** The ID of the ring that the pending change will produce; "" if no change is pending. */
   readonly plannedRingId: RingId | "";
+  readonly plannedRing: Ring | undefined;
   /** The ring that was in use before the last ring change; `undefined` if this node knew none. */
   readonly previousRing: Ring | undefined;
   /** The ID of the ring before `previousRing`, unless that ring is the current one again. */
@@ -28,6 +29,8 @@ export interface ClusterView {
    * this node misses, together with a third replica.
    */
   mayBeBypassed(slot: Slot): boolean;
+  /** Whether the member is dead and its port refuses connections, so that its memory is lost. */
+  hasEnded(member: MemberId): boolean;
   /** Whether the member has replied very recently. If not, this call schedules a heartbeat to it. */
   isResponsive(member: MemberId): boolean;
   /** Whether the member is in the ring and has finished its initial data copy, so it may be in sync. */

@@ -8,6 +8,7 @@ import type { PeerMessage } from "../messages/message.ts";
 import type { ClientReply } from "../messages/replies.ts";
 import type { ClientHandle, Effect } from "../state-machine.ts";
 import { type Discard, describeDiscard } from "./discards.ts";
+import { noPathCounts } from "./path-counts.ts";
 import { TableOverflows } from "./table-overflows.ts";
 
 export class Outbox {
@@ -17,6 +18,7 @@ export class Outbox {
   /** What this node last discarded and why, for its status. */
   lastDiscard: string | undefined;
   readonly overflows = new TableOverflows();
+  readonly paths = noPathCounts();
   #effects: Effect[] = [];
   readonly #addressOf: (member: MemberId) => string | undefined;
 

@@ -14,6 +14,7 @@ import type {
   PromiseReply,
   ReadReplicaReply,
   ReplicateReply,
+  VersionReply,
 } from "../messages/replicas.ts";
 import type { ProxyRequest, WriteRequest } from "../messages/requests.ts";
 import { InFlightTasks, type Task, type TaskContext } from "../quorum/in-flight-tasks.ts";
@@ -115,6 +116,7 @@ export class Coordinator {
   /** Starts the reads and writes that were queued while the node handled the current input. */
   flush(now: Now): void {
     this.reads.suspects.flush(now);
+    this.reads.confirmations.flush(now);
     do this.#writes.flush(now);
     while (this.#requestContext.replies.flush(now) || this.#context.quota.flush(now));
   }
@@ -156,6 +158,10 @@ export class Coordinator {
 
   readReplied(from: MemberId, reply: ReadReplicaReply | PromiseReply, now: Now): void {
     this.#tasks.byId(reply.id)?.readReplied?.(from, reply, now);
+  }
+
+  versionsReplied(from: MemberId, reply: VersionReply, now: Now): void {
+    this.#tasks.byId(reply.id)?.versionsReplied?.(from, reply, now);
   }
 
   replicated(from: MemberId, reply: ReplicateReply, now: Now): void {
@@ -206,6 +212,6 @@ export class Coordinator {
   }
 
   deadline(): number {
-    return Math.min(this.#tasks.deadline(), this.#writes.deadline());
+    return Math.min(this.#tasks.deadline(), this.#writes.deadline(), this.reads.confirmations.deadline());
   }
 }

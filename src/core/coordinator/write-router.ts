@@ -16,13 +16,14 @@
 //                        for the decision                                       commit-coordinator.ts
 //
 // A write can change paths. An unconditional write that is not `async` moves to Paxos in two cases: its key
-// has Paxos writes in flight here, or one replica holds a newer version and another may have stored the
+// has other writes in flight here, or one replica holds a newer version and another may have stored the
 // write. Any write moves to Paxos when an undecided transaction locks its key. If a replica rejects a Paxos
 // write that skipped the prepare phase, the coordinator runs full Paxos.
 //
 // Any node accepts any key. A replica coordinates; any other node forwards the write, once, to a reachable
-// replica. The first attempt of a conditional write goes to the slot's acting primary, the first reachable
-// replica. When the primary is slow or silent (the request is a retry, or sets `isDecidedHere`), the
+// replica. The first attempt of a conditional or `async` write goes to the slot's acting primary, the first
+// reachable replica. While a replica is missing, so does that of any write.
+// When the primary is slow or silent (the request is a retry, or sets `isDecidedHere`), the
 // receiving replica coordinates. A hot key keeps one coordinator: if a replica earlier in the preference list
 // has just written the key, the write is forwarded to it. Conditional writes of one key are serialized.
 
@@ -64,9 +65,6 @@ import { mayBeDone } from "../write/paxos-proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { FORGOTTEN, failure, REASONS, type WriteResult } from "../write/write-result.ts";
 
-/** The most keys tracked as uncertain (last write's outcome unknown). With more, all keys are uncertain. */
-const UNCERTAIN_KEYS_MAX = 10_000;
-
 /** The most client retries that may wait for the result of one in-flight write. More are rejected. */
 const REPEATS_MAX = 64;
 
@@ -95,8 +93,6 @@ export class WriteRouter {
   readonly #queues: KeyQueues;
   /** In-flight writes by operation ID, so that retries that arrive at the same node can join them. */
   readonly #running = new InFlightWrites();
-  readonly #uncertain = new Set<string>();
-  #isAllUncertain = false;
   /** The records of long commits, which replicas may not abort (`commit-coordinator.ts`). */
   readonly #preparing = new Set<string>();
   /** When an earlier node of this machine lost its locks, in Unix ms; 0 for never. */
@@ -137,6 +133,7 @@ export class WriteRouter {
     if (coordinator === undefined) {
       replies.fail(replyTo, "ERR_NO_QUORUM", NO_REPLICA, { elsewhere: true });
     } else if (coordinator !== view.self) {
+      outbox.paths.writes.forwarded++;
       this.#parts.forwards.send(request, replyTo, coordinator, now);
     } else if (!this.#hasQuorum(request, slot)) {
       // This node's own copy may be the one that is missing, and the client will retry.
@@ -147,8 +144,20 @@ export class WriteRouter {
       outbox.event({ type: "noQuorum", write: true });
       replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
     } else {
-      this.#coordinate(request, slot, replyTo, now);
+      this.#coordinate(this.#inSafeMode(request, slot, now), slot, replyTo, now);
     }
+  }
+
+  /**
+   * While a slot gets a new first replica, two nodes may each take themselves for it. So its `async` writes
+   * wait for a quorum, which orders them. If that is out of reach or has failed twice, they go on without.
+   */
+  #inSafeMode(request: WriteRequest, slot: Slot, now: Now): WriteRequest {
+    if (request.write !== "async" || request.attempt > 2) return request;
+    const { copy, state } = this.#requestContext;
+    if (!copy.isChangingOwner(slot, now) || !state.hasLease(now)) return request;
+    const synchronous = { ...request, write: "quorum" } as const;
+    return this.#hasQuorum(synchronous, slot) ? synchronous : request;
   }
 
   #rejectionOf(
@@ -204,13 +213,15 @@ export class WriteRouter {
     if (writer !== undefined) return writer;
     if (isReplica && (isForwarded || request.attempt > 1 || request.isDecidedHere)) return view.self;
     if (isForwarded) return undefined;
-    if (isReplica && slots.isInSync(slot) && !needsCurrent(request.change)) return view.self;
     const isCandidate = (member: MemberId) =>
       view.isUsable(member) && view.mayBeInSync(member) && member !== view.self;
     if (!isReplica) return list.find(isCandidate) ?? list.find((member) => view.isUsable(member));
     if (!slots.isInSync(slot)) return list.find(isCandidate) ?? view.self;
+    const isAble = (member: MemberId) => member === view.self || isCandidate(member);
+    // If two coordinators race while a replica is missing, only that replica could tell which write won.
+    if (!needsCurrent(request.change) && request.write !== "async" && list.every(isAble)) return view.self;
     // The acting primary: the first reachable replica in the preference list.
-    return list.find((member) => member === view.self || isCandidate(member));
+    return list.find(isAble);
   }
 
   /**
@@ -314,13 +325,17 @@ export class WriteRouter {
   /** Runs the write as a transaction, through Paxos, or without Paxos. */
   #dispatch(running: OwnWrite, now: Now): void {
     const { change, key, write, attempt } = running.request;
+    const usesPaxos = change.type === "edit" || this.#usesPaxos(running);
+    this.#context.outbox.paths.writes[
+      change.type === "commit" ? "transaction" : usesPaxos ? "paxos" : "plain"
+    ]++;
     if (change.type === "commit") this.#commit(running, change, now);
     else if (change.type === "reserve") this.#queues.reserve(running, change.holdMs, now);
     // Such a retry would wait for witnesses in vain, and so would the other retries in its batch.
     else if (attempt > 1 && this.#context.replica.mayHaveForgotten(running.request)) {
       this.#context.outbox.overflows.add("operations");
       running.answer(FORGOTTEN, now);
-    } else if (change.type === "edit" || this.#usesPaxos(running)) this.#queues.add(key, running);
+    } else if (usesPaxos) this.#queues.add(key, running);
     else if (needsCurrent(change)) this.#queues.add(key, (done, at) => this.#begin(running, done, at));
     else this.#begin(running, write === "quorum" ? this.#queues.holdForBlindWrite(key) : undefined, now);
   }
@@ -360,7 +375,9 @@ export class WriteRouter {
         (needsCurrent(change) && this.#isHeldPrepared(running)) ||
         this.#needsTombstone(running.request, running.slot)
       );
-    return needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running);
+    if (needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running)) return true;
+    // The sets of a popular key share rounds, which carry only the last value.
+    return this.#queues.hasBlindWrite(key) && this.#requestContext.copy.isActingPrimary(running.slot);
   }
 
   /** Whether an `async` write would skip a missing key that a late snapshot may add. */
@@ -417,7 +434,8 @@ export class WriteRouter {
     };
     const answer = (result: WriteResult, at: Now) => {
       running.answer(result, at);
-      this.#trackUncertain(request.key, result);
+      // The local copy may now differ from the majority's, and must not decide alone until it is compared.
+      if (result.status === "failed" && result.applied === "maybe") this.#context.slots.flagForRepair(slot);
       done?.();
     };
     // `NoPaxosWrite` reads the key. An unconditional write needs one only if a replica rejects the write.
@@ -430,7 +448,7 @@ export class WriteRouter {
     const write: QuorumWrite = new QuorumWrite(this.#context, request, plan, answer);
     if (maybeWriteBlind(this.#context, write, now)) return;
     noPaxos = new NoPaxosWrite(this.#context, write);
-    noPaxos.start(this.#canDecideAlone(slot, request.key), now);
+    noPaxos.start(this.#requestContext.copy.mayDecide(slot), now);
   }
 
   #complete(running: RunningWrite, result: WriteResult, now: Now): void {
@@ -464,22 +482,6 @@ export class WriteRouter {
     const isOpen = isNothingDone && latest.request.attempt > running.request.attempt;
     for (const repeat of repeats) if (!isOpen || repeat !== latest) this.#sendResult(repeat, result, now);
     if (isOpen) this.#coordinate(latest.request, slot, latest.replyTo, now);
-  }
-
-  /** Whether a conditional write may be decided on the local copy without a quorum read. */
-  #canDecideAlone(slot: Slot, key: string): boolean {
-    return this.#requestContext.copy.mayDecide(slot) && !this.#isAllUncertain && !this.#uncertain.has(key);
-  }
-
-  /** Tracks keys whose last write has an unknown outcome. Their local copy may differ from the majority's. */
-  #trackUncertain(key: string, result: WriteResult): void {
-    if (result.status === "ok") this.#uncertain.delete(key);
-    else if (result.applied === "maybe" && this.#uncertain.size < UNCERTAIN_KEYS_MAX)
-      this.#uncertain.add(key);
-    else if (result.applied === "maybe") {
-      this.#context.outbox.overflows.add("uncertainKeys");
-      this.#isAllUncertain = true;
-    }
   }
 
   /** When the local copy of a counter expires; `undefined` if it is not live. */

@@ -328,9 +328,15 @@ export class Heartbeats {
     return silent;
   }
 
-  /** Whether peers may give this node up if it stalls for so long. Its last ping may be 1.5 intervals old. */
-  maySeemUnreachable(stallMs: number): boolean {
-    return stallMs + 1.5 * HEARTBEAT_MS >= this.#silenceMsMax;
+  /**
+   * Whether the member may have given this node up during a stall. The last ping may be 1.5 intervals older
+   * than the stall. But a busy node pings after each of its long turns, and so has missed nothing.
+   */
+  maySeemUnreachable(member: MemberId, stallMs: number, now: Now): boolean {
+    const unpingedMs = now.monoMs - (this.#peers.get(member)?.lastPingMs ?? Number.NEGATIVE_INFINITY);
+    return (
+      Math.min(stallMs + HEARTBEAT_MS, Math.max(stallMs, unpingedMs)) + HEARTBEAT_MS / 2 >= this.#silenceMsMax
+    );
   }
 
   /** Restarts the peers' timeouts after this process was paused, so that none is marked unreachable. */

@@ -172,6 +172,10 @@ export class LiveClusterView implements ClusterView {
     return this.#plan;
   }
 
+  get plannedRing(): Ring | undefined {
+    return this.#plannedRing;
+  }
+
   get plannedChange(): PlannedChange | undefined {
     const [from, to] = [this.#ring, this.#plannedRing];
     return from && to && { from, to, records: this.#membership.records() };
@@ -214,6 +218,10 @@ export class LiveClusterView implements ClusterView {
         return true;
     }
     return false;
+  }
+
+  hasEnded(member: MemberId): boolean {
+    return this.#membership.isRefusing(member) && this.#membership.get(member)?.liveness === "dead";
   }
 
   isResponsive(member: MemberId): boolean {

@@ -105,6 +105,9 @@ export const DATA_VERSIONS = "data-versions";
 /** The client's near cache takes invalidated tags and prefixes from the change log, and keeps the rest. */
 export const FOLLOW_RULES = "follow-rules";
 
+/** The node reports its versions of many keys at once (`read/read-confirmations.ts`). */
+export const VERSION_QUERIES = "version-queries";
+
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
  * choose which of them founds a cluster. Other capabilities depend only on the software release.

@@ -54,6 +54,34 @@ export interface ReadReplicaReply {
   readonly known: { readonly version: number; readonly outcome: Outcome } | undefined;
 }
 
+/** The most keys in one {@link VersionQuery}. Further keys go into the next. */
+export const QUERIED_KEYS_MAX = 512;
+
+/** Asks which versions of these keys a replica holds. */
+export interface VersionQuery {
+  readonly kind: "versionQuery";
+  readonly id: number;
+  readonly ringId: RingId;
+  readonly keys: readonly string[];
+}
+
+/** What an in-sync replica holds under one key. */
+export interface HeldVersion {
+  /** 0 if the replica has no entry. */
+  readonly version: number;
+  readonly origin: number;
+  readonly hasValue: boolean;
+  /** As in {@link ReadReplicaReply}. */
+  readonly clearedVersion: number;
+}
+
+export interface VersionReply {
+  readonly kind: "versionReply";
+  readonly id: number;
+  /** In the order of the keys; `undefined` where the sender is no in-sync replica under the asker's ring. */
+  readonly held: readonly (HeldVersion | undefined)[];
+}
+
 /**
  * Stores one version of a key on a replica. Sent by nodes, and by clients on the fast path. The `purpose` is
  * a client's write (`client`), a read repair (`repair`), hinted handoff (`hint`), or an advance copy for a
@@ -345,6 +373,8 @@ export interface CatchUpReply {
 export type ReplicationMessage =
   | ReadReplica
   | ReadReplicaReply
+  | VersionQuery
+  | VersionReply
   | Replicate
   | ReplicateReply
   | PromiseRequest

@@ -88,7 +88,6 @@ export class ClientDispatcher {
   /** After a pause of this process, the requests that have queued are no sign of overload. */
   stalled(): void {
     this.#admission.stalled();
-    this.#parts.coordinator.reads.deferred.stalled();
   }
 
   /** Tells admission control that the CPU quota has paused this process. */

@@ -6,6 +6,7 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
@@ -24,6 +25,7 @@ import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
 import type { PinnedQuota } from "../quota/pinned-quota.ts";
+import { answerVersionQuery } from "../read/read-confirmations.ts";
 import type { ClusterMerge } from "../recovery/cluster-merge.ts";
 import type { IsolationGuard } from "../recovery/isolation-guard.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
@@ -34,6 +36,7 @@ import type { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
 import type { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
 import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
+import { HEARTBEAT_MS } from "../shared/failover-timing.ts";
 import type { Input, Now } from "../state-machine.ts";
 import { isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
@@ -43,6 +46,7 @@ import { FaultyPeerQuarantine, hasForgedVersion, type Offence } from "./faulty-p
 
 export interface PeerDispatcherParts {
   readonly cluster: LiveClusterView;
+  readonly view: ClusterView;
   readonly heartbeats: Heartbeats;
   readonly outbox: Outbox;
   readonly store: Store;
@@ -121,6 +125,15 @@ export class PeerDispatcher {
     if (path === "peer" && isUp) this.#parts.cutoffs.linked(member, now);
   }
 
+  /** The member's process has ended. If it was cut off before, its hints for this node have ended with it. */
+  refused(member: MemberId, now: Now): void {
+    const { cluster, heartbeats, slots } = this.#parts;
+    const { membership, ring } = cluster;
+    const wasCutOff = heartbeats.isSilentSince(member, now.monoMs - 2 * HEARTBEAT_MS);
+    if (wasCutOff && ring?.has(member) && !membership.isRefusing(member)) slots.flagShared(ring, member);
+    membership.connectionRefused(member, now);
+  }
+
   /** Handles a pause of this process: extends the peers' timeouts, and fetches any missed writes. */
   stalled(ms: number, now: Now, realNow: Now): void {
     const { catchUp, cluster, heartbeats, outbox } = this.#parts;
@@ -129,13 +142,9 @@ export class PeerDispatcher {
     // After a long stall, the writes that waited in the sockets may be refused as late. A member that was
     // already unreachable is otherwise asked when it is back. A shorter stall needs no catch-up: peers kept
     // sending, and the driver delivers their writes before later reads.
-    const members = cluster.ringMemberIds();
-    if (ms >= LONG_STALL_MS) catchUp.begin(members, now);
-    else if (heartbeats.maySeemUnreachable(ms))
-      catchUp.begin(
-        members.filter((id) => cluster.isUsable(id)),
-        now,
-      );
+    const mayHaveSkipped = (id: MemberId): boolean =>
+      ms >= LONG_STALL_MS || (cluster.isUsable(id) && heartbeats.maySeemUnreachable(id, ms, now));
+    catchUp.begin(cluster.ringMemberIds().filter(mayHaveSkipped), now);
   }
 
   /** Handles a forward clock jump: this node may have been suspended, and so may have missed writes. */
@@ -209,6 +218,12 @@ export class PeerDispatcher {
         outbox.peer(from, reply);
         return;
       }
+      case "versionQuery":
+        outbox.peer(from, answerVersionQuery(message, this.#parts));
+        return;
+      case "versionReply":
+        coordinator.versionsReplied(from, message, now);
+        return;
       case "replicate":
         if (message.purpose === "client") {
           clients.noteServed(now);
@@ -349,12 +364,9 @@ export class PeerDispatcher {
   }
 
   #catchUp(from: MemberId, id: number, now: Now): void {
-    const { cluster, hints, invalidationSync, outbox } = this.#parts;
+    const { hints, invalidationSync, outbox } = this.#parts;
     invalidationSync.sendUnconfirmed(from);
-    const { isDrained, slots } = hints.drain(from);
-    // A member that this node still takes for dead would miss the next write too.
-    const isSkipped = cluster.isMember(from) && !cluster.isUsable(from);
-    outbox.peer(from, { kind: "catchUpReply", id, isDrained: isDrained && !isSkipped, slots });
+    outbox.peer(from, hints.answerCatchUp(from, id, now));
     hints.replay(now);
   }
 
@@ -369,7 +381,7 @@ export class PeerDispatcher {
   }
 
   #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
-    const { clients, cluster: view, hints, outbox, purges, slots, store, uses } = this.#parts;
+    const { clients, view, hints, outbox, purges, slots, store, uses } = this.#parts;
     this.#parts.invalidationSync.sendUnconfirmed(from);
     this.#parts.cutoffs.forward(from, now);
     const isHurried = this.#parts.stop.isAnyHandingOver;
@@ -431,5 +443,5 @@ export class PeerDispatcher {
 function reliesOnOwnCopy(message: PeerMessage): boolean {
   const { kind } = message;
   if (kind === "pull") return !message.isRehearsal;
-  return kind === "pullLoaded" || kind === "read" || kind === "promise";
+  return kind === "pullLoaded" || kind === "read" || kind === "versionQuery" || kind === "promise";
 }

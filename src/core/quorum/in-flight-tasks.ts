@@ -17,6 +17,7 @@ import type {
   PromiseReply,
   ReadReplicaReply,
   ReplicateReply,
+  VersionReply,
 } from "../messages/replicas.ts";
 import type { ReplicationOptions } from "../options.ts";
 import type { PinnedQuota } from "../quota/pinned-quota.ts";
@@ -42,6 +43,7 @@ export interface Task {
   /** The member has restarted, and has lost the writes that it acknowledged. */
   memberRestarted?(member: MemberId, now: Now): void;
   readReplied?(from: MemberId, reply: ReadReplicaReply | PromiseReply, now: Now): void;
+  versionsReplied?(from: MemberId, reply: VersionReply, now: Now): void;
   replicated?(from: MemberId, reply: ReplicateReply, now: Now): void;
   clearReplied?(from: MemberId, reply: ClearReplicaReply, now: Now): void;
   invalidated?(from: MemberId, reply: Invalidated, now: Now): void;

@@ -66,6 +66,8 @@ export interface ReadRoundRequest {
   /** When the client began the retried write, in this node's monotonic clock; 0 if there is no such write. */
   readonly begunAt: number;
   readonly deadlineMs: number;
+  /** Since when the read has waited for silent replicas. @default the start of this round */
+  readonly sinceMs?: number | undefined;
   /** Members whose answers are used but do not count towards the quorum, even if they are in sync. */
   readonly except?: ReadonlySet<MemberId>;
   /** Whether to wait for the other replicas too, within the replica timeout, once a majority has answered. */
@@ -371,9 +373,8 @@ export class ReadRound implements Task {
 
   /** When a `degraded` read stops waiting for silent replicas. Half of the call's time is left to answer. */
   #aloneAtMs(): number {
-    return (
-      this.#startedMs + Math.min(SILENT_REPLICAS_WAIT_MS, (this.#request.deadlineMs - this.#startedMs) / 2)
-    );
+    const { deadlineMs, sinceMs = this.#startedMs } = this.#request;
+    return sinceMs + Math.min(SILENT_REPLICAS_WAIT_MS, (deadlineMs - sinceMs) / 2);
   }
 
   /**

@@ -159,10 +159,11 @@ export class WriteRound implements Task {
 
   #adopt(entry: Entry): void {
     const { ring } = this.#context.view;
+    if (this.#entry !== undefined)
+      for (const set of [this.#storedInSync, this.#storedWarming, this.#waiting, this.#again]) set.clear();
     this.#entry = entry;
     this.#ringId = ring?.id;
     this.#list = ring?.preferenceList(this.#plan.slot) ?? [];
-    for (const set of [this.#storedInSync, this.#storedWarming, this.#waiting, this.#again]) set.clear();
   }
 
   /** Ignores further replies to the current replication round, so that a new round can begin. */
@@ -236,7 +237,7 @@ export class WriteRound implements Task {
     this.#waiting.add(member);
     this.#mayHold.add(member);
     this.#wasSent = true;
-    if (this.#isPatch()) this.#context.hints.sendBase(member, message.entry.key, now);
+    if (this.#needsBase()) this.#context.hints.sendBase(member, message.entry.key, now);
     outbox.peer(member, message);
   }
 
@@ -244,7 +245,9 @@ export class WriteRound implements Task {
     const { view } = this.#context;
     const notAfter = member === view.self ? 0 : view.toPeerMono(member, this.#plan.deadlineMs);
     const ringId = this.#ringId ?? ("" as RingId);
-    const [id, entry, writeBasis] = [this.#id, this.#entry!, this.#basis];
+    const id = this.#id;
+    const entry = this.#entry!; // the round has begun
+    const writeBasis = this.#basis;
     if (typeof writeBasis === "number")
       return { kind: "replicate", id, ringId, purpose: "client", entry, over: writeBasis, notAfter };
     // The fields are listed by hand because object spread is slow, and this is a hot path.
@@ -269,6 +272,11 @@ export class WriteRound implements Task {
     return typeof this.#basis !== "number" && this.#basis.patch !== undefined;
   }
 
+  /** Whether only a replica that holds the previous version accepts the round. */
+  #needsBase(): boolean {
+    return this.#isPatch() || (typeof this.#basis !== "number" && this.#basis.basis === "held");
+  }
+
   #isPaxos(): boolean {
     return typeof this.#basis !== "number";
   }
@@ -281,7 +289,7 @@ export class WriteRound implements Task {
         this.#wasSent = true;
         this.#storedWarming.delete(from);
         (reply.counts ? this.#storedInSync : this.#storedWarming).add(from);
-        if (this.#isPatch()) this.#context.hints.caughtUp(from, this.#entry!); // a patch has an entry
+        if (this.#needsBase()) this.#context.hints.caughtUp(from, this.#entry!); // it has been sent
         if (reply.counts) this.#storeOwn(now);
         break;
       case "newer":
@@ -290,8 +298,8 @@ export class WriteRound implements Task {
         // After a rejection in the first round, the replica holds no version of this write.
         if (this.#count === 1) this.#mayHold.delete(from);
         // The client already has its reply, but this replica holds a newer version: spread it by read repair.
-        // A replica that only lacks the base of a patch is left to hinted handoff.
-        if (this.#isAcknowledged && !(this.#isPatch() && reply.heldVersion < this.#entry!.version))
+        // A replica that only lacks the base of a proposal is left to hinted handoff.
+        if (this.#isAcknowledged && !(this.#needsBase() && reply.heldVersion < this.#entry!.version))
           this.#repair(now);
         break;
       case "ring":

@@ -48,6 +48,8 @@ export interface ReadRequest {
   readonly deadlineMs: number;
   /** How long to wait for the remaining replicas after a majority has replied. @default none */
   readonly othersWaitMs?: number;
+  /** Since when the read has waited for silent replicas. @default its start */
+  readonly sinceMs?: number | undefined;
   /** The part of a collection that is enough as the result (`collections/selection.ts`). */
   readonly select?: Uint8Array | undefined;
 }
@@ -101,6 +103,7 @@ export class QuorumRead implements Task {
       slot,
       mode,
       deadlineMs,
+      sinceMs: this.#rounds === 1 ? this.#request.sinceMs : undefined,
       select,
       ...NO_OPERATION,
       except: this.#refusing,

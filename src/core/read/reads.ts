@@ -1,7 +1,7 @@
 // Entry point for clients' reads, scans and counts, and for background read repair.
 //
-// A read is answered from the local copy if `quorum/local-copy.ts` allows that for its mode. All other reads
-// ask the replicas (`quorum-read.ts`).
+// A read is answered from the local copy if `quorum/local-copy.ts` allows that for its mode. Otherwise a
+// replica has its copy confirmed (`read-confirmations.ts`), or reads the entry (`quorum-read.ts`).
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -27,9 +27,9 @@ import type { Now } from "../state-machine.ts";
 import type { PollState } from "../store/change-log.ts";
 import { compareVersions, isKept, isLive, isPrepared } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
-import { DeferredReads } from "./deferred-reads.ts";
 import { scanSlots } from "./key-scan.ts";
-import { QuorumRead, type ReadResult } from "./quorum-read.ts";
+import { QuorumRead, type ReadRequest, type ReadResult } from "./quorum-read.ts";
+import { ReadConfirmations } from "./read-confirmations.ts";
 
 /** How long a background read repair waits for the slowest replica. */
 const REPAIR_WAIT_MS = 1_000;
@@ -45,13 +45,13 @@ export class Reads {
   readonly #requestContext: RequestContext;
   readonly #context: TaskContext;
   readonly #repairs = new Set<string>();
-  readonly deferred: DeferredReads;
+  readonly confirmations: ReadConfirmations;
   readonly suspects = new ReadRepairQueue((key, now, then) => this.#repairSuspect(key, now, then));
 
   constructor(requestContext: RequestContext) {
     this.#requestContext = requestContext;
     this.#context = requestContext.context;
-    this.deferred = new DeferredReads(this.#context);
+    this.confirmations = new ReadConfirmations(this.#context);
   }
 
   get(request: GetRequest, replyTo: ReplyTo, now: Now): void {
@@ -78,26 +78,35 @@ export class Reads {
       return;
     }
     if (this.#requestContext.isOverloaded(replyTo)) return;
-    this.#requestContext.pending++;
-    if (request.read !== "quorum" && this.deferred.isDeferring) {
-      this.deferred.add((at) => {
-        this.#requestContext.pending--;
-        this.get(request, replyTo, at);
-      }, now);
-      return;
-    }
     const mode = request.read === "quorum" ? "quorum" : "degraded";
     // `notAfter` is the client's deadline; 0 means none.
     const notAfter = request.notAfter || Number.POSITIVE_INFINITY;
     const deadlineMs = Math.min(now.monoMs + options.requestMsMax, notAfter);
-    new QuorumRead(this.#context, { key: request.key, slot, mode, deadlineMs, select }, (result, at) => {
-      this.#requestContext.pending--;
+    this.#readWithOthers({ key: request.key, slot, mode, deadlineMs, select }, now, (result, at) => {
       if (result.status === "ok" && (request.read !== "quorum" || state.hasLease(at))) {
         this.#found(replyTo, request, liveOf(result.entry, at), at);
       } else {
         this.#failRead(replyTo);
       }
-    }).start(now);
+    });
+  }
+
+  #readWithOthers(read: ReadRequest, now: Now, then: (result: ReadResult, now: Now) => void): void {
+    const { outbox } = this.#context;
+    const { key, slot, mode } = read;
+    const obstacle = mode === "quorum" ? "quorumMode" : this.#requestContext.copy.obstacleOf(slot);
+    outbox.paths.readObstacles[obstacle ?? "repairing"]++;
+    this.#requestContext.pending++;
+    const done = (result: ReadResult, at: Now): void => {
+      this.#requestContext.pending--;
+      then(result, at);
+    };
+    if (mode !== "quorum" && !this.suspects.has(key) && this.confirmations.mayConfirm(slot)) {
+      this.confirmations.add(read, done, now);
+    } else {
+      outbox.paths.reads.quorum++;
+      new QuorumRead(this.#context, read, done).start(now);
+    }
   }
 
   /** Replies with the entry. A transaction's write intent is first resolved to the old or the new value. */
@@ -150,7 +159,9 @@ export class Reads {
   ): Entry | undefined | typeof NOT_ALONE {
     if (!this.#mayAnswerAlone(slot, read) || this.suspects.has(key)) return NOT_ALONE;
     const entry = visible(this.#context.store.get(slot, key, now.wallMs, select), now);
-    return entry === undefined && this.#isFloorAhead(slot, now) ? NOT_ALONE : entry;
+    if (entry === undefined && this.#isFloorAhead(slot, now)) return NOT_ALONE;
+    this.#context.outbox.paths.reads.local++;
+    return entry;
   }
 
   /** Reads the key for `getOrSet`, including a stale value. `then` gets `undefined` if the read fails. */
@@ -173,13 +184,11 @@ export class Reads {
       found(entry, now);
       return;
     }
-    this.#requestContext.pending++;
     const read = { key, slot, mode: "degraded", deadlineMs: now.monoMs + options.requestMsMax } as const;
-    new QuorumRead(this.#context, read, (result, at) => {
-      this.#requestContext.pending--;
+    this.#readWithOthers(read, now, (result, at) => {
       if (result.status === "ok") found(result.entry, at);
       else then(undefined, at);
-    }).start(now);
+    });
   }
 
   /** Tells clients' near caches how stale this node's data may be. */

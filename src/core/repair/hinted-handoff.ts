@@ -24,6 +24,7 @@ import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from ".
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { EXACT } from "../messages/capabilities.ts";
+import type { CatchUpReply } from "../messages/replicas.ts";
 import {
   type ClearReplica,
   type ClearReplicaReply,
@@ -94,6 +95,8 @@ interface Target {
   readonly clearsInFlight: Map<number, { readonly message: ClearReplica; readonly sentMs: number }>;
   readonly inFlight: Map<number, { readonly key: string; readonly version: number; readonly sentMs: number }>;
   replayed: number;
+  /** The target's oldest catch-up request that still waits for hints, and when it arrived. */
+  catchUp: { readonly id: number; readonly atMs: number } | undefined;
 }
 
 export interface HintedHandoffParts {
@@ -148,6 +151,7 @@ export class HintedHandoff {
   /** Stores the hint and returns true, unless there is no room for it. */
   tryAdd(member: MemberId, hint: MissedWrite, now: Now): boolean {
     const target = this.#target(member);
+    if (!this.#parts.view.isUsable(member)) target.catchUp = undefined;
     const version = hint.version ?? this.#parts.store.newest(hint.slot);
     const known = target.hints.get(hint.key);
     if (known !== undefined) {
@@ -176,8 +180,8 @@ export class HintedHandoff {
   }
 
   /**
-   * Sends a hinted entry just ahead of a patch that builds on it. The usual replay would not let a replica
-   * catch up with a busy collection: its entry arrives after the next patch, which the replica has refused.
+   * Sends a hinted entry just ahead of a proposal that builds on it. The usual replay would not let a replica
+   * catch up with a busy key: its entry arrives after the next proposal, which the replica has refused.
    */
   sendBase(member: MemberId, key: string, now: Now): void {
     const { store, view, outbox, nextId } = this.#parts;
@@ -252,6 +256,25 @@ export class HintedHandoff {
     if (target === undefined) return { isDrained: true, slots: [] };
     const slots = [...target.slotsToSync].sort((a, b) => a - b);
     return { isDrained: target.hints.size === 0 && target.cleared.size === 0, slots };
+  }
+
+  /**
+   * Answers a catch-up request. Under traffic new hints may never cease, so a request waits only for those
+   * from before it. The reply that reports them delivered names that request, not the latest one.
+   */
+  answerCatchUp(member: MemberId, id: number, now: Now): CatchUpReply {
+    const { view } = this.#parts;
+    const reply = { kind: "catchUpReply", id, ...this.drain(member) } as const;
+    // A member that this node still takes for dead would miss the next write too.
+    if (view.isMember(member) && !view.isUsable(member)) return { ...reply, isDrained: false };
+    const target = this.#targets.get(member);
+    if (target === undefined || target.cleared.size > 0) return reply;
+    target.catchUp ??= { id, atMs: now.monoMs };
+    const { catchUp } = target;
+    const oldest = target.hints.values().next().value;
+    if (oldest !== undefined && oldest.storedMs <= catchUp.atMs) return reply;
+    target.catchUp = undefined;
+    return reply.isDrained ? reply : { ...reply, id: catchUp.id, isDrained: true };
   }
 
   /** Whether the member has received all its hints, and has been told of every slot that it must pull. */
@@ -420,11 +443,11 @@ export class HintedHandoff {
       if (reply.status === "newer" && reply.heldVersion > sent.version) this.#parts.repair(sent.key, now);
       const isDone = reply.status !== "clock" && reply.status !== "late" && reply.status !== "ring";
       const held = this.#parts.store.head(hint.slot, hint.key);
-      if (isDone && (held === undefined || held.version <= sent.version)) {
+      if (isDone && (held === undefined || Math.min(held.version, hint.version) <= sent.version)) {
         this.#remove(target, sent.key);
         target.replayed++;
       } else {
-        // Keep the hint and resend it: the key has a newer version now, or the target asked for a retry.
+        // Keep the hint and resend it: the target has missed a newer version, or asked for a retry.
         hint.sentMs = isDone ? Number.NEGATIVE_INFINITY : now.monoMs;
       }
     }
@@ -499,6 +522,7 @@ export class HintedHandoff {
         clearsInFlight: new Map(),
         inFlight: new Map(),
         replayed: 0,
+        catchUp: undefined,
       };
       this.#targets.set(member, target);
     }

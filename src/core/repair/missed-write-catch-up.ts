@@ -1,6 +1,6 @@
 // Catch-up, the receiving side of hinted handoff. A node that was out of contact may have missed writes and
 // does not know which. It must not serve reads alone until every other member has confirmed that it keeps no
-// hints for it.
+// hints for it from before it asked.
 //
 // Out of contact means that the process stalled, that other members suspected it, or that a data link
 // reconnected. Members reply at once, and are polled until their hints are drained. A reply to a request from

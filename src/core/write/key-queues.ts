@@ -49,8 +49,8 @@ export class KeyQueues {
   readonly #ports: KeyQueuesPorts;
   readonly #queues = new Map<string, Queue>();
   readonly #blindWriteCounts = new Map<string, number>();
-  /** Keys whose next batch may be ready to start. */
-  #due = new Set<string>();
+  /** Keys whose next batch may be ready to start. A key may appear more than once. */
+  #due: string[] = [];
   /** The keys that a client has reserved for its next write. Other writes of such a key stay queued. */
   readonly #reservations = new Map<string, { readonly opClient: number; readonly untilMs: number }>();
 
@@ -64,12 +64,17 @@ export class KeyQueues {
     return this.#queues.size > 0 && this.#queues.has(key);
   }
 
+  /** Whether an unconditional write of the key is in flight outside the queue. */
+  hasBlindWrite(key: string): boolean {
+    return this.#blindWriteCounts.has(key);
+  }
+
   /** Queues the write. It starts no earlier than the next {@link flush}. */
   add(key: string, write: QueuedWrite | SoloWrite): void {
     const queue = this.#queues.get(key);
     if (queue === undefined) this.#queues.set(key, { waiting: [write], again: [], isBusy: false });
     else queue.waiting.push(write);
-    this.#due.add(key);
+    this.#due.push(key);
   }
 
   /**
@@ -83,7 +88,7 @@ export class KeyQueues {
       const count = counts.get(key)! - 1; // counted above
       if (count > 0) counts.set(key, count);
       else counts.delete(key);
-      if (this.has(key)) this.#due.add(key);
+      if (this.has(key)) this.#due.push(key);
     };
   }
 
@@ -118,7 +123,7 @@ export class KeyQueues {
 
   #release(key: string): void {
     this.#reservations.delete(key);
-    this.#due.add(key);
+    this.#due.push(key);
   }
 
   /**
@@ -143,9 +148,9 @@ export class KeyQueues {
 
   /** Starts the queued writes. Called after each network frame, so that the frame's writes share a batch. */
   flush(now: Now): void {
-    while (this.#due.size > 0) {
+    while (this.#due.length > 0) {
       const due = this.#due;
-      this.#due = new Set();
+      this.#due = [];
       for (const key of due) this.#startNext(key, now);
     }
   }
@@ -162,7 +167,7 @@ export class KeyQueues {
     queue.isBusy = true;
     const done = () => {
       queue.isBusy = false;
-      this.#due.add(key);
+      this.#due.push(key);
     };
     if (typeof next === "function") next(done, now);
     else this.#propose(next, queue, done).start(now);
@@ -180,7 +185,7 @@ export class KeyQueues {
       hasWaiters: () => queue.waiting.length > 0,
     };
     return new PaxosProposer(this.#context, plan, changes, (again) => {
-      queue.again.push(...again.map((group) => changes.filter((change) => group.includes(change))));
+      for (const group of again) queue.again.push(changes.filter((change) => group.includes(change)));
       done();
     });
   }
@@ -194,7 +199,7 @@ export class KeyQueues {
     const { waiting } = queue;
     const [first] = waiting;
     // A write that prepares a transaction is never batched: later writes depend on the transaction's outcome.
-    if (first === undefined || typeof first === "function" || isPreparing(first)) {
+    if (first === undefined || typeof first === "function" || waiting.length === 1 || isPreparing(first)) {
       waiting.shift();
       return typeof first === "object" ? [first] : first;
     }

@@ -1,5 +1,6 @@
 // Renders /metrics: event and request counters, the core's status as gauges, and process statistics.
 
+import type { PathCounts } from "../../core/cluster/path-counts.ts";
 import type { Liveness } from "../../core/messages/members.ts";
 import type { CpuStatus, NodeStatus, SnapshotsStatus } from "../../core/status.ts";
 import { readNow } from "../../io/clock.ts";
@@ -35,6 +36,7 @@ export function metricsPage(
 ): string {
   const writer = new MetricWriter();
   writeStatus(writer, status);
+  if (status.paths !== undefined) writePaths(writer, status.paths);
   if (status.snapshots !== undefined) writeSnapshots(writer, status.snapshots);
   if (status.cpu !== undefined) writeCpu(writer, status.cpu);
   if (shell.certificate !== undefined) writeCertificate(writer, shell.certificate);
@@ -98,6 +100,24 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
   const { entriesTotal, bytesTotal } = status.copied;
   writer.counter("ringhold_copied_entries_total", "Entries copied from other nodes", entriesTotal);
   writer.counter("ringhold_copied_bytes_total", "Bytes of entries copied from other nodes", bytesTotal);
+}
+
+function writePaths(writer: MetricWriter, { reads, readObstacles, writes, prepares }: PathCounts): void {
+  const counters = [
+    ["ringhold_read_paths_total", "Reads, by how this node answered them", "path", reads],
+    [
+      "ringhold_reads_not_local_total",
+      "Reads that needed other replicas, by reason",
+      "reason",
+      readObstacles,
+    ],
+    ["ringhold_write_paths_total", "Writes, by the path on which they began here", "path", writes],
+  ] as const;
+  for (const [name, help, label, counts] of counters) {
+    writer.metric(name, "counter", help);
+    for (const [value, count] of Object.entries(counts)) writer.sample(name, { [label]: value }, count);
+  }
+  writer.counter("ringhold_paxos_prepares_total", "Paxos prepare phases that writes have needed", prepares);
 }
 
 function writeSnapshots(writer: MetricWriter, snapshots: SnapshotsStatus): void {

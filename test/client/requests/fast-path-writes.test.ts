@@ -61,12 +61,8 @@ describe("ClientCore with sets of its own", () => {
     expect(writesIn(harness)).toEqual([]);
   });
 
-  test.each([
-    [0, 0],
-    [5, 1],
-  ])("sends an async set, with one replica %i ms farther away, to %i coordinators", (ms, coordinators) => {
+  test("sends an async set to the first replica alone", () => {
     const harness = connected();
-    if (ms > 0) harness.replicasOf("k")[2]!.answer = () => ms;
     for (const node of harness.nodes) harness.get(keyWithFirst(harness, node));
     harness.advance(50);
     const value = new Uint8Array(1);
@@ -76,7 +72,8 @@ describe("ClientCore with sets of its own", () => {
     harness.advance(50);
 
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
-    expect(writesIn(harness)).toHaveLength(coordinators);
+    expect(requestsTo(harness.replicasOf("k")[0]!, "write")).toHaveLength(1);
+    expect(harness.nodes.flatMap((node) => requestsTo(node, "replicate"))).toEqual([]);
   });
 
   test("is not done before the key's first replica has it", () => {

@@ -34,6 +34,16 @@ function pong(sentMs: number, tripMs: number, ahead: { readonly monoMs?: number;
 }
 
 describe("Heartbeats", () => {
+  test.each([
+    [10, false],
+    [240, true],
+  ])("maySeemUnreachable for a stall of 300 ms that began %i ms after a ping returns %s", (ms, expected) => {
+    const { heartbeats } = makeHeartbeats();
+    heartbeats.tick(at(0));
+
+    expect(heartbeats.maySeemUnreachable(B, 300, at(ms + 300))).toBe(expected);
+  });
+
   test("pings every member each 250 ms", () => {
     const { heartbeats, kinds } = makeHeartbeats([B, C]);
 

@@ -114,19 +114,40 @@ describe("HintedHandoff", () => {
     expect(hints.bytes).toBe(0);
   });
 
-  test("resends a hint when its key was overwritten while the hint was in flight", () => {
+  test("resends a hint when the target missed another write while the hint was in flight", () => {
     const { hints, store, usable, outbox } = withHints(["k"]);
     usable.add(TARGET);
     hints.replay(at(20));
     const [, message] = sent(outbox.take())[0]!;
     const id = (message as { id: number }).id;
     store.merge(slotOfKey("k"), entry({ version: version(3) }), at(20).wallMs);
+    hints.add(TARGET, { key: "k", slot: slotOfKey("k"), version: version(3) }, at(20));
 
     const stored = { kind: "replicated", id, status: "stored", counts: true, heldVersion: 0 } as const;
     hints.replicated(TARGET, stored, at(21));
 
     expect(sent(outbox.take())).toMatchObject([[TARGET, { entry: { version: version(3) } }]]);
     expect(hints.count).toBe(1);
+  });
+
+  test("answerCatchUp reports a request as drained although its key and others are written meanwhile", () => {
+    const { hints, store, usable, outbox } = withHints(["k"]);
+    usable.add(TARGET);
+    expect(hints.answerCatchUp(TARGET, 1, at(20))).toMatchObject({ isDrained: false });
+    hints.replay(at(20));
+    const { id } = sent(outbox.take())[0]![1] as { id: number };
+    for (const key of ["k", "later"])
+      store.merge(slotOfKey(key), entry({ key, version: version(3) }), at(21).wallMs);
+    hints.add(TARGET, { key: "later", slot: slotOfKey("later") }, at(21));
+
+    hints.replicated(
+      TARGET,
+      { kind: "replicated", id, status: "stored", counts: true, heldVersion: 0 },
+      at(22),
+    );
+
+    expect(hints.answerCatchUp(TARGET, 2, at(70))).toMatchObject({ id: 1, isDrained: true });
+    expect(hints.answerCatchUp(TARGET, 3, at(120))).toMatchObject({ id: 3, isDrained: false });
   });
 
   test("resends unacknowledged hints", () => {

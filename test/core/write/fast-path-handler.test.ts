@@ -167,9 +167,9 @@ describe("FastPathHandler, for a client that is gone or slow", () => {
     ["it names the write before it confirms it", (trio) => confirm(trio, 0, [1])],
     ["it confirms the write, and a message with a name was lost before", (trio) => confirm(trio, 1, [], 1)],
     [
-      "it has not confirmed the write for a second",
+      "it has not confirmed the write for 1.5 s",
       (trio) => {
-        trio.run(1_100);
+        trio.run(1_600);
         trio.coordinator.direct.review(trio.now);
       },
     ],

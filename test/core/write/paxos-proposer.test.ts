@@ -518,20 +518,20 @@ describe("a change that another coordinator applied before a ring change", () =>
   });
 
   test.each([
-    { what: "what the others hold", isBehind: true },
-    { what: "their acknowledgements", isBehind: false },
-  ])("is not applied again when the ring changes while it waits for $what", ({ isBehind }) => {
+    { what: "what the others hold", mustPrepare: true },
+    { what: "their acknowledgements", mustPrepare: false },
+  ])("is not applied again when the ring changes while it waits for $what", ({ mustPrepare }) => {
     const { trio, key, change } = trioBefore();
     trio.lost.add("d").add("e");
-    trio.isBehind = isBehind;
+    trio.a.view.mayBeClearedElsewhere = () => mustPrepare;
     trio.isGathering = true;
     const ids = operations.map((operation) =>
       trio.write(key, increment, { ...operation, isDecidedHere: true }),
     );
     trio.deliver();
-    expect(rounds(trio)).toEqual([isBehind ? "promise" : "decide"]);
+    expect(rounds(trio)).toEqual([mustPrepare ? "promise" : "decide"]);
     trio.lost.clear();
-    trio.isBehind = false;
+    trio.a.view.mayBeClearedElsewhere = () => false;
 
     change();
     trio.run(500);

@@ -19,7 +19,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   // Heartbeats rotate as in a cluster of forty nodes: it takes seconds until every peer has been pinged.
   "src/core/liveness/heartbeats.ts": { TURNS_MIN: 1 },
   // Limits that a short run would never reach at their real values.
-  "src/core/coordinator/write-router.ts": { UNCERTAIN_KEYS_MAX: 4 },
+  "src/core/messages/replicas.ts": { QUERIED_KEYS_MAX: 4 },
   "src/core/store/invalidation-table.ts": { RULES_MAX: 16 },
   "src/core/read/reads.ts": { REPAIRS_MAX: 4 },
   "src/core/repair/hinted-handoff.ts": { CLEAR_SLOTS_MAX: 16 },
@@ -36,9 +36,9 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/client/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,
     LACKING_MAX: 2,
-    CONTESTED_MS: 100,
-    CONTESTED_MAX: 2,
   },
+  // Short pauses, so that sets keep meeting other writes on the fast path.
+  "src/client/flow-control/fast-path-gate.ts": { SETS_PER_FALLBACK: 2, PAUSE_MS_MIN: 50, PAUSE_MS_MAX: 200 },
 };
 
 /** Whether the module at this URL or path has constants to replace. */
