@@ -397,7 +397,8 @@ export class NodeProcess implements Endpoint {
       if (client === undefined) return;
       const request = message as ClientRequest;
       this.#env.observer.request(this, client, request);
-      this.#step({ kind: "client", client, request });
+      const waitedMs = this.#env.connections.processors?.waitedMs(this);
+      this.#step({ kind: "client", client, request, ...(waitedMs === undefined ? {} : { waitedMs }) });
       return;
     }
     const peer = this.#channels.peerOf(connection);

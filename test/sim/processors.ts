@@ -12,6 +12,8 @@ import type { ProcessLoop } from "./process.ts";
 /** At 2,000 calls a second, three nodes and a client then use about one core, as real ones do. */
 const FRAME_MS = 0.07;
 const MESSAGE_MS = 0.015;
+/** A key in a batched message is only looked up. */
+const KEY_MS = MESSAGE_MS / 4;
 /** The surcharge for the first message of a kind. It falls to 0 over {@link COLD_USES} messages. */
 const COLD_MS = 0.4;
 const COLD_USES = 2_000;
@@ -37,6 +39,7 @@ interface Account {
   readonly unread: Arrival[];
   readonly uses: Map<string, number>;
   isScheduled: boolean;
+  turnMs: number;
 }
 
 /** The cores of one machine, on which all processes of a run take turns. */
@@ -45,10 +48,13 @@ export class Processors {
   messagesTotal = 0;
   readonly #queue: EventQueue;
   readonly #cores: number;
+  readonly #slowness: number;
   readonly #accounts = new Map<ChargedProcess, Account>();
   readonly #busy = new Set<ChargedProcess>();
 
-  constructor(queue: EventQueue, cores: number) {
+  /** @param slowness Multiplies the cost of a message, so that fewer calls reach the capacity. */
+  constructor(queue: EventQueue, cores: number, slowness = 1) {
+    this.#slowness = slowness;
     this.#queue = queue;
     this.#cores = cores;
   }
@@ -57,11 +63,16 @@ export class Processors {
     return this.#busy.has(process);
   }
 
+  /** How long the frames now being delivered have waited for the process. */
+  waitedMs(process: ChargedProcess): number {
+    return this.#accounts.get(process)?.turnMs ?? 0;
+  }
+
   /** Delivers a frame at the end of the process's next turn. */
   receive(process: ChargedProcess, arrival: Arrival): void {
     let account = this.#accounts.get(process);
     if (account?.epoch !== process.epoch) {
-      account = { epoch: process.epoch, unread: [], uses: new Map(), isScheduled: false };
+      account = { epoch: process.epoch, unread: [], uses: new Map(), isScheduled: false, turnMs: 0 };
       this.#accounts.set(process, account);
     }
     this.messagesTotal += arrival.messages.length;
@@ -79,7 +90,8 @@ export class Processors {
     process.pause();
     for (const { deliver } of arrivals) deliver();
     const slowdown = Math.max(1, this.#busy.add(process).size / this.#cores);
-    this.#queue.after(charge(arrivals, account) * slowdown, () => {
+    account.turnMs = charge(arrivals, account, this.#slowness) * slowdown;
+    this.#queue.after(account.turnMs, () => {
       this.#busy.delete(process);
       if (process.epoch === account.epoch) process.resume();
       this.#queue.after(TURN_GAP_MS, () => this.#schedule(process, account));
@@ -88,12 +100,15 @@ export class Processors {
 }
 
 /** Returns the processor time of one turn, and counts its messages as uses of their code. */
-function charge(arrivals: readonly Arrival[], { uses }: Account): number {
+function charge(arrivals: readonly Arrival[], { uses }: Account, slowness: number): number {
   let ms = FRAME_MS * new Set(arrivals.map(({ connectionId }) => connectionId)).size;
-  for (const { kind } of arrivals.flatMap(({ messages }) => messages)) {
+  for (const message of arrivals.flatMap(({ messages }) => messages)) {
+    const { kind } = message;
+    if (kind === "versionQuery") ms += slowness * KEY_MS * message.keys.length;
+    if (kind === "versionReply") ms += slowness * KEY_MS * message.held.length;
     const count = uses.get(kind) ?? 0;
     uses.set(kind, count + 1);
-    ms += MESSAGE_MS + COLD_MS * Math.max(0, 1 - count / COLD_USES);
+    ms += slowness * MESSAGE_MS + COLD_MS * Math.max(0, 1 - count / COLD_USES);
   }
   return ms;
 }

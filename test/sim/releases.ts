@@ -92,6 +92,13 @@ export const RELEASE_0_5: Release = {
   messageKinds: new Set([...RELEASE_0_4.messageKinds, "invalidateRules", "invalidateTags", "memoryInfo"]),
 };
 
+/** Commit dd6f1e41. */
+export const RELEASE_0_6: Release = {
+  name: "0.6.0",
+  capabilities: [...RELEASE_0_5.capabilities, "data-versions", "follow-rules"],
+  messageKinds: new Set([...RELEASE_0_5.messageKinds, "pendingCutoff"]),
+};
+
 export function supports(release: Release | undefined, capability: string): boolean {
   return release?.capabilities.includes(capability) ?? true;
 }

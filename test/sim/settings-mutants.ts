@@ -2,6 +2,8 @@
 
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
+import { LocalCopy } from "../../src/core/quorum/local-copy.ts";
+import { needsCurrent } from "../../src/core/replica/compute-write-effect.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { ClientMachine } from "./client-adapter.ts";
 import type { Control } from "./controls.ts";
@@ -45,6 +47,29 @@ class KeySkipper extends WrappedNode {
   }
 }
 
+function changingLocalCopy(methods: Partial<LocalCopy>): Overrides {
+  const { isChangingOwner, isCurrent } = LocalCopy.prototype;
+  class Mutant extends WrappedNode {
+    override step(input: Input, now: Now): readonly Effect[] {
+      Object.assign(LocalCopy.prototype, methods);
+      try {
+        return super.step(input, now);
+      } finally {
+        Object.assign(LocalCopy.prototype, { isChangingOwner, isCurrent });
+      }
+    }
+  }
+  return { createNode: (...made) => new Mutant(...made) };
+}
+
+class BlindConfirmer extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "peer" || input.message.kind !== "versionReply") return super.step(input, now);
+    const held = input.message.held.map((each) => each && { ...each, version: 1 });
+    return super.step({ ...input, message: { ...input.message, held } }, now);
+  }
+}
+
 export const SETTINGS_MUTANTS: readonly Control[] = [
   {
     name: "majority-retries",
@@ -72,6 +97,43 @@ export const SETTINGS_MUTANTS: readonly Control[] = [
     ),
     scenario: "write-async",
     catches: ["availability"],
+  },
+  {
+    name: "unordered-async",
+    title: "any replica coordinates an asynchronous set",
+    overrides: changingRequests((request) =>
+      request.kind === "write" && !needsCurrent(request.change)
+        ? { ...request, isDecidedHere: true }
+        : request,
+    ),
+    scenario: "async-order",
+    catches: ["changes are linearizable"],
+  },
+  {
+    name: "two-first-replicas",
+    title: "asynchronous writes do not wait for a quorum while their slot gets a new first replica",
+    overrides: changingLocalCopy({ isChangingOwner: () => false }),
+    scenario: "async-order",
+    catches: ["changes are linearizable", "increment lost"],
+  },
+  {
+    name: "blind-confirmations",
+    title: "a replica takes any answer to its version query for a confirmation",
+    overrides: { createNode: (...made) => new BlindConfirmer(...made) },
+    scenario: "read-takeover",
+    catches: ["no acknowledged write lost"],
+  },
+  {
+    name: "hasty-takeover",
+    title: "the next replica answers alone as soon as the first is unreachable",
+    overrides: changingLocalCopy({
+      isCurrent(this: LocalCopy, slot) {
+        const obstacle = this.obstacleOf(slot);
+        return obstacle === undefined || (obstacle === "notFirst" && this.isActingPrimary(slot));
+      },
+    }),
+    scenario: "read-takeover",
+    catches: ["no acknowledged write lost"],
   },
   {
     name: "waiting-reads",

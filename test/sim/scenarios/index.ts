@@ -9,6 +9,7 @@ import { collections, largeCollections } from "./collections.ts";
 import { asyncCrash, behind, crash, fullRestart, heldLocks, rollingCrash } from "./crashes.ts";
 import { deaths } from "./deaths.ts";
 import { eviction } from "./eviction.ts";
+import { asyncOrder, readTakeover } from "./first-replica.ts";
 import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
 import { hotKeys } from "./hot-keys.ts";
@@ -75,6 +76,8 @@ export const SCENARIOS: readonly Scenario[] = [
   warmOneByOne,
   ...LATE_SNAPSHOT_SCENARIOS,
   asyncCrash,
+  asyncOrder,
+  readTakeover,
   pause,
   asleep,
   sleep,

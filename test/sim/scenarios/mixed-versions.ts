@@ -35,6 +35,7 @@ import {
   RELEASE_0_3,
   RELEASE_0_4,
   RELEASE_0_5,
+  RELEASE_0_6,
   type Release,
   supports,
 } from "../releases.ts";
@@ -101,7 +102,7 @@ export const recentVersions: Scenario = {
   title: "The same from 0.3.0, 0.4.0 or 0.5.0, with locks, loads and exact counters throughout.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
-    const previous = [RELEASE_0_3, RELEASE_0_4, RELEASE_0_5][seed % 3]!;
+    const previous = [RELEASE_0_3, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6][seed % 4]!;
     const network = drawNetwork(seed);
     const world = make({ network: { ...network, lossChance: 0 } });
     world.release = previous;
