@@ -26,6 +26,7 @@ const NEWER_THAN: Record<Release, readonly string[]> = {
   "0.3.0": [],
   "0.4.0": [],
   "0.5.0": [],
+  "0.6.0": [],
 };
 
 /** Expects the calls that `release` lacks to fail. `missing` matches the outdated node in each error. */

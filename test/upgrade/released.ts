@@ -14,6 +14,7 @@ export const RELEASES = {
   "0.3.0": "72e0b97ed5bbd41eeb8448830f395dc936fa942a",
   "0.4.0": "42ecb47f72f179b29ce37be188ff9ae041717713",
   "0.5.0": "8f03f2b2ba8f5cbfb1e21db9f277d93fe6dda8d0",
+  "0.6.0": "dd6f1e411f10fd74073ab95c2fb7af7da81f1833",
 } as const;
 
 export type Release = keyof typeof RELEASES;
