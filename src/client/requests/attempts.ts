@@ -20,6 +20,7 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import { wantsExpiry } from "../../core/messages/values.ts";
 import { needsCurrent } from "../../core/replica/compute-write-effect.ts";
+import { PATIENCE_MS } from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import {
@@ -105,7 +106,8 @@ export class Attempts {
     const { request } = call;
     // Each retry allows for a link of half the bandwidth, since the value may have arrived too late.
     const slowdown = 2 ** Math.min(call.attemptCount, TRANSFER_DOUBLINGS_MAX);
-    const attemptMs = link.attemptMs(slowdown * requestBytes(request), links) + waitingMs(request);
+    const usualMs = link.attemptMs(slowdown * requestBytes(request), links);
+    const attemptMs = Math.max(usualMs, call.expiredAt === link ? PATIENCE_MS : 0) + waitingMs(request);
     const untilMs = Math.min(call.deadlineMs, now.monoMs + attemptMs);
     const id = this.#table.nextId();
     const bytes = link.weightOf(request);

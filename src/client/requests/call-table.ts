@@ -142,7 +142,7 @@ export class CallTable {
 
   /** Tries to send a dequeued write straight to all replicas (the fast path). Returns whether it did. */
   #sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean {
-    if (call.attemptCount > 0) return false;
+    if (call.attemptCount > 0 || call.rounds > 0) return false;
     const { id: callId, request, deadlineMs, neverShed } = call;
     const input = { kind: "call", callId, request, deadlineMs, neverShed } as const;
     // Assign a new sequence number. Replicas need increasing numbers, and newer writes may have been sent
@@ -165,6 +165,10 @@ export class CallTable {
     }
     if (set.earlierHolder !== undefined)
       call.note(set.earlierHolder.address, "stored under another ring", "maybe");
+    if (set.hasConflict && call.applied === "no") {
+      this.counts.retries++;
+      call.startOver(++this.#opSeq);
+    }
     this.#open.set(callId, call);
     this.retryPolicy.fallBack(call, reason, now, out);
   }

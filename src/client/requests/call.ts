@@ -90,6 +90,8 @@ export class Call implements Alarmed, QueuedCall {
   #roundFirst: NodeLink | undefined;
   #roundOthers: NodeLink[] | undefined;
   rounds = 0;
+  /** The node in whose queue an attempt has expired. It runs, so the next attempt there gets more time. */
+  expiredAt: NodeLink | undefined;
   /** Exempt from load shedding: its caller limits its own concurrency. */
   neverShed = false;
   /** The last address that rejected the call as overloaded; "" for none. */

@@ -43,6 +43,8 @@ export class FastPathWrite {
   isSettled = false;
   /** A replica rejected the write with an error that every other node would return too. */
   isDenied = false;
+  /** A replica rejected the write because of another write of the key. */
+  hasConflict = false;
 
   constructor(input: SetInput, entry: Entry, nowMs: number) {
     this.input = input;

@@ -320,6 +320,7 @@ export class RetryPolicy {
     if (call.current !== attempt) return;
     if (hasExpiredThere(attempt, failure, now)) {
       link.answered(attempt.sentMs, now, this.#ownMs);
+      call.expiredAt = link;
       if (call.applied === "no") {
         this.#parts.counts.retries++;
         call.startOver(this.#parts.nextOpSeq());
@@ -451,14 +452,15 @@ function isFaultOfNode({ call, number }: Attempt): boolean {
 }
 
 /**
- * Whether a write's first attempt waited out its time in a busy or stalled node. The write then goes to that
+ * Whether a write's attempt waited out its time in a busy or stalled node. The write then goes to that
  * node again, as a new operation if it had no effect. Another node would need all of Paxos, and would compete
  * with this one for the key.
  */
 function hasExpiredThere({ call, link, sentMs }: Attempt, { code }: Failure, now: Now): boolean {
-  if (call.request.kind !== "write" || call.attemptCount > 1 || code !== "ERR_TIMEOUT") return false;
+  if (call.request.kind !== "write" || code !== "ERR_TIMEOUT") return false;
+  if (call.expiredAt === link && call.applied === "maybe") return false;
   // A node whose clock has stopped would refuse it again and again, at once.
-  const mayRepeat = call.rounds === 0 || now.monoMs - sentMs >= STALL_MS;
+  const mayRepeat = (call.rounds === 0 && call.attemptCount === 1) || now.monoMs - sentMs >= STALL_MS;
   return mayRepeat && !link.mayBeTransferring(sentMs, now.monoMs);
 }
 

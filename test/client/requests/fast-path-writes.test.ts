@@ -109,6 +109,17 @@ describe("ClientCore with sets of its own", () => {
     expect(writesIn(harness)).toEqual([expect.objectContaining({ opClient, opSeq, attempt: 2 })]);
   });
 
+  test("set starts over at the first replica, as a first attempt, when all replicas report a conflict", () => {
+    const harness = connected();
+    for (const node of harness.nodes)
+      node.answer = (request) => (request.kind === "replicate" ? refuse("newer")(request) : 0);
+
+    harness.set("k");
+    harness.advance(20);
+
+    expect(requestsTo(harness.replicasOf("k")[0]!, "write")).toMatchObject([{ opSeq: 2, attempt: 1 }]);
+  });
+
   test("asks another node when the first replica is silent", () => {
     const harness = connected();
     const [first, second] = harness.replicasOf("k");

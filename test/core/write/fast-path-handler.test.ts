@@ -62,6 +62,21 @@ describe("FastPathHandler.take", () => {
     expect(trio.entryIn("a", request.entry.key)).toBeUndefined();
   });
 
+  test.each([
+    ["newer", 100],
+    ["stored", 600],
+  ])(
+    "answers %s, and flags no slot, %i ms after the first replica wrote the key in a batch",
+    (status, ms) => {
+      const trio = new Trio(hashes);
+      const key = trio.keyOf("b");
+      trio.put("a", entry({ key, version: version(1_000 - ms), opClient: 2, opSeq: BATCH_SEQ_MIN }));
+
+      expect(take(trio, directWrite(trio, { key }))).toMatchObject({ status });
+      expect(trio.a.slots.repairCount).toBe(0);
+    },
+  );
+
   test("flags its slot for repair after refusing a write, unless it is the first replica", () => {
     const trio = new Trio(hashes);
     trio.hasLease = false;
