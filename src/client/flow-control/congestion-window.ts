@@ -89,9 +89,10 @@ export class CongestionWindow {
     const sizeMin = nodeDelayMs < LONG_DELAY_MS ? BATCHING_SIZE : LONG_DELAY_SIZE;
     // Lag in this process is not congestion: it never shrinks the window, but it does stop the growth.
     // Nor does one quick read prove that there is room, while writes take long.
-    const hasRoom = this.#answerMs - this.baseMs - ownMs < LONG_DELAY_MS / 2;
-    if ((excessMs < GROWTH_MS || this.#size < sizeMin) && (hasRoom || this.#size < LONG_DELAY_SIZE))
-      this.#grow(inFlight, nowMs);
+    const hasRoom =
+      this.#answerMs - this.baseMs - ownMs <
+      (this.#size < LONG_DELAY_SIZE ? LONG_DELAY_MS : LONG_DELAY_MS / 2);
+    if ((excessMs < GROWTH_MS || this.#size < sizeMin) && hasRoom) this.#grow(inFlight, nowMs);
     else if (nodeDelayMs > DELAY_MS) {
       const factor = Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs));
       const hasShrunk = this.#size > sizeMin;
@@ -101,7 +102,7 @@ export class CongestionWindow {
     }
   }
 
-  /** Shrinks the window after the node rejected a call as overloaded. */
+  /** Shrinks the window after the node rejected a call as overloaded, or was too busy to answer it. */
   refused(sentMs: number, nowMs: number): void {
     this.#cut(sentMs, Math.max(SIZE_MIN, this.#size * AFTER_REFUSAL), nowMs);
   }

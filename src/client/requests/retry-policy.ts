@@ -15,7 +15,7 @@ import { CacheError } from "../../base/errors.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { TimerWheel } from "../../base/timer-wheel.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
-import { STALL_MS } from "../../core/shared/failover-timing.ts";
+import { PATIENCE_MS, STALL_MS } from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { NodeLink } from "../connections/node-link.ts";
@@ -26,7 +26,7 @@ import { type Attempts, COMMIT_MS, isCommit, isConditionalWrite } from "./attemp
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { FallbackReason, FastPathWrites } from "./fast-path-writes.ts";
 import { OutageFailFast } from "./outage-fail-fast.ts";
-import { judgeOverdue, type OverdueAttempt, RECHECK_MS, silentAmong } from "./overdue-attempts.ts";
+import { judgeOverdue, type OverdueAttempt, RECHECK_MS, recheckMs, silentAmong } from "./overdue-attempts.ts";
 import { PublishOrder } from "./publish-order.ts";
 import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
@@ -217,7 +217,7 @@ export class RetryPolicy {
     const mayBeCommitting = isCommit(call.request) && now.monoMs < call.attemptEndsMs + COMMIT_MS;
     if (mayBeCommitting ? this.#maybeAbortCommit(now) : this.maybeGiveUp(overdue, now, out))
       this.#attempt(call, now, out);
-    else this.#arm(call, now.monoMs + RECHECK_MS);
+    else this.#arm(call, recheckMs(link, now.monoMs));
   }
 
   /** A retry aborts a running commit, so only a silent node justifies one. The SDK then runs it again. */
@@ -394,6 +394,14 @@ export class RetryPolicy {
 
   #expire(call: Call, now: Now, out: ClientEffect[]): void {
     if (call.target === "") this.#parts.counts.timeouts++;
+    // Its answer will be ignored, so the window must learn here that the node has too much to do.
+    const { current } = call;
+    if (
+      current?.link.isWorkingOffBacklog(now.monoMs) &&
+      now.monoMs - current.sentMs > PATIENCE_MS &&
+      call.target === ""
+    )
+      current.link.window.refused(current.sentMs, now.monoMs);
     const isCutOff =
       call.target === "" ? this.#links.up.length === 0 : this.#links.get(call.target)?.phase !== "up";
     const failures = this.#links.failures.filter(

@@ -147,7 +147,7 @@ export class ReadRound implements Task {
   start(now: Now): void {
     this.#timeoutMs = replicaTimeoutOf(this.#context, now);
     this.#startedMs = now.monoMs;
-    this.#settleMs = now.monoMs + (this.#request.othersWaitMs ?? this.#context.options.replicaTimeoutMs);
+    this.#settleMs = now.monoMs + (this.#request.othersWaitMs ?? this.#timeoutMs);
     this.ringChanged(now);
   }
 
