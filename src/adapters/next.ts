@@ -8,19 +8,22 @@
 // - stale-while-revalidate;
 // - an entry that began rendering before the revalidation, but was stored after it.
 //
-// While the cluster is unreachable, reads miss, and all but the static pages of the build are rendered again.
+// While the cluster is unreachable, reads miss, except for the pages of the build.
 
 import type { Cache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
+import { failureReporter, type ReportFailure } from "./internal/failure-reporter.ts";
 import { type Lifetime, NextBuild, type Page, type PageValue, tagsOf } from "./internal/next-build.ts";
 import {
-  asStale,
+  type FoundPage,
   noteFirstUse,
   type PrerenderedOptions,
   PrerenderedPages,
 } from "./internal/next-prerendered.ts";
 import { nowMs, ownTags, shortened, TagRecords } from "./internal/next-tags.ts";
 import { boundedTtl } from "./internal/ttl.ts";
+
+const AFTER_FAILURE = "Next.js continues without its cache";
 
 export interface NextCacheOptions {
   /** Key prefix. @default "next:" */
@@ -30,8 +33,8 @@ export interface NextCacheOptions {
 export interface PageCacheOptions extends NextCacheOptions {
   /**
    * Serves prerendered pages without tags or a `revalidate` period as built, even if the cache is younger
-   * than the build and may have lost a revalidation. For pages that only the build can render.
-   * @default false
+   * than the build and may have lost a revalidation. With `false`, they are then rendered in the background.
+   * @default true
    */
   readonly keepStaticPages?: boolean | undefined;
 }
@@ -80,6 +83,7 @@ export function componentCacheHandler(
 ): ComponentCacheHandler {
   const opened = opening(cache);
   const records = new TagRecords(opened, prefix);
+  const report = failureReporter(AFTER_FAILURE);
   /** Writes in flight, by key. A read of the same key waits for the write. */
   const pending = new Map<string, Promise<void>>();
   const nameOf = (key: string): string => `${prefix}use:${shortened(key)}`;
@@ -102,12 +106,12 @@ export function componentCacheHandler(
         if (state === "expired") return undefined;
         const revalidate = state === "stale" ? -1 : kept.revalidate;
         return { ...kept, revalidate, value: new Blob([kept.value]).stream() };
-      } catch {
-        return undefined;
+      } catch (error) {
+        return report(error);
       }
     },
     async set(key, pendingEntry) {
-      const stored = store(key, pendingEntry).catch(warn);
+      const stored = store(key, pendingEntry).catch(report);
       pending.set(key, stored);
       await stored;
       if (pending.get(key) === stored) pending.delete(key);
@@ -122,15 +126,12 @@ export function componentCacheHandler(
   };
 }
 
-function warn(error: unknown): void {
-  console.warn("Cannot store a Next.js cache entry in Ringhold; continuing without it:", error);
-}
-
 /** The argument of the page cache handler's constructor. Next.js constructs a handler for each request. */
 export interface PageCacheContext {
   readonly serverDistDir?: string | undefined;
   readonly fs?: unknown;
   readonly dev?: boolean | undefined;
+  readonly _requestHeaders?: Readonly<Record<string, unknown>> | undefined;
 }
 
 interface StoredPage extends Page {
@@ -161,16 +162,17 @@ interface WriteContext {
  */
 export function pageCacheHandler(
   cache: Cache | Promise<Cache>,
-  { prefix = "next:", keepStaticPages = false }: PageCacheOptions = {},
+  { prefix = "next:", keepStaticPages = true }: PageCacheOptions = {},
 ): new (
   context: PageCacheContext,
 ) => PageCacheHandler {
   const opened = opening(cache);
+  const report = failureReporter(AFTER_FAILURE);
   let release: Release | undefined;
   return class extends PageCacheHandler {
     constructor(context: PageCacheContext) {
-      release ??= releaseOf(opened, { prefix, keepStaticPages }, context);
-      super(opened, prefix, release);
+      release ??= releaseOf(opened, { prefix, keepStaticPages, report }, context);
+      super(opened, { prefix, report, release }, context);
     }
   };
 }
@@ -178,6 +180,7 @@ export function pageCacheHandler(
 /** The build that this process serves. */
 interface Release {
   readonly id: string;
+  readonly build?: NextBuild;
   readonly prerendered?: PrerenderedPages;
 }
 
@@ -187,13 +190,18 @@ function releaseOf(
   { serverDistDir, fs, dev }: PageCacheContext,
 ): Release {
   if (serverDistDir === undefined) return { id: "" };
-  // After a failure the entry is missing, which only causes renderings.
-  noteFirstUse(cache, options.prefix).catch(() => undefined);
+  noteFirstUse(cache, options.prefix).catch(options.report);
   const build = new NextBuild(serverDistDir, fs);
   const isServer = fs !== undefined && dev !== true && build.isComplete;
   return isServer
-    ? { id: build.id, prerendered: new PrerenderedPages(cache, build, options) }
+    ? { id: build.id, build, prerendered: new PrerenderedPages(cache, build, options) }
     : { id: build.id };
+}
+
+interface PageCacheHandlerParts {
+  readonly prefix: string;
+  readonly report: ReportFailure;
+  readonly release: Release;
 }
 
 class PageCacheHandler {
@@ -201,40 +209,65 @@ class PageCacheHandler {
   readonly #prefix: string;
   readonly #release: Release;
   readonly #records: TagRecords;
+  readonly #report: ReportFailure;
+  readonly #isRevalidation: boolean;
+  /** The prerendered pages that this request renders only because their records may be missing. */
+  readonly #unverified = new Map<string, Page>();
 
-  constructor(cache: Promise<Cache>, prefix: string, release: Release) {
+  constructor(
+    cache: Promise<Cache>,
+    { prefix, report, release }: PageCacheHandlerParts,
+    context: PageCacheContext,
+  ) {
     this.#cache = cache;
     this.#prefix = prefix;
     this.#release = release;
     this.#records = new TagRecords(cache, prefix);
+    this.#report = report;
+    this.#isRevalidation = release.build?.isRevalidation(context._requestHeaders) ?? false;
   }
 
   async get(key: string, context: object = {}): Promise<Page | null> {
     const { kind }: ReadContext = context;
     const prerendered = kind === "FETCH" || kind === "IMAGE" ? undefined : this.#release.prerendered;
-    const page = await this.#find(key, context, prerendered).catch(() =>
-      prerendered?.getStatic(key, context),
-    );
-    return page ?? (await prerendered?.getListed(key, context)) ?? null;
+    const found = await this.#find(key, context, prerendered).catch((error: unknown) => {
+      this.#report(error);
+      return prerendered?.getLocally(key, context);
+    });
+    if (found?.isUnverified && !this.#isRevalidation) this.#unverified.set(key, found.page);
+    else this.#unverified.delete(key);
+    if (found === undefined) return (await prerendered?.getListed(key, context)) ?? null;
+    const page = found.isUnverified ? asStale(found.page) : found.page;
+    if (prerendered !== undefined) this.#release.build?.setLifetime(key, page.cacheControl);
+    return page;
   }
 
-  async #find(key: string, context: ReadContext, prerendered?: PrerenderedPages): Promise<Page | undefined> {
+  async #find(
+    key: string,
+    context: ReadContext,
+    prerendered?: PrerenderedPages,
+  ): Promise<FoundPage | undefined> {
     const { kind, tags = [], softTags = [] } = context;
     const kept = await (await this.#cache).get<StoredPage>(this.#nameOf(key, kind === "FETCH"));
     if (kept?.isReplacement) await prerendered?.replacedHere.add(key);
-    const built = kept === undefined ? await prerendered?.get(key, context) : undefined;
-    const page = kept === undefined ? built?.page : pageOf(kept);
-    if (page === undefined) return undefined;
-    const allTags = [...(kept?.tags ?? tagsOf(page.value)), ...tags, ...softTags];
-    const state = await this.#records.stateOf(allTags, page.lastModified);
+    const found = kept === undefined ? await prerendered?.get(key, context) : { page: pageOf(kept) };
+    if (found === undefined) return undefined;
+    const allTags = [...(kept?.tags ?? tagsOf(found.page.value)), ...tags, ...softTags];
+    const state = await this.#records.stateOf(allTags, found.page.lastModified);
     if (state === "expired") return undefined;
-    return state === "stale" || built?.isStale ? asStale(page) : page;
+    return state === "stale" ? { page: asStale(found.page) } : found;
   }
 
   async set(key: string, value: object | null, context: object = {}): Promise<void> {
-    const { fetchCache = false, cacheControl, ...rest }: WriteContext = context;
     const page = value as PageValue | null;
-    const tags = rest.tags ?? tagsOf(page);
+    const built = this.#unverified.get(key);
+    if (built !== undefined && hasFailed(page, built)) this.#release.prerendered?.postpone(key);
+    else await this.#store(key, page, context).catch(this.#report);
+  }
+
+  async #store(key: string, page: PageValue | null, context: WriteContext): Promise<void> {
+    const { fetchCache = false, cacheControl } = context;
+    const tags = context.tags ?? tagsOf(page);
     const lastModified = nowMs();
     const prerendered = fetchCache ? undefined : this.#release.prerendered;
     const isReplacement = await prerendered?.isReplacedBy(key, page, context);
@@ -259,6 +292,18 @@ class PageCacheHandler {
       ? `${this.#prefix}fetch:${shortened(key)}`
       : `${this.#prefix}page:${this.#release.id}${shortened(key)}`;
   }
+}
+
+/** Backdates a page so that Next.js treats it as stale: it serves the page once more and refreshes it. */
+function asStale(page: Page): Page {
+  // Cached `fetch` data may have any revalidation period. Use the earliest date, which is always stale.
+  if (page.value?.kind === "FETCH") return { ...page, lastModified: Number.MIN_SAFE_INTEGER };
+  return { ...page, lastModified: nowMs() - 2000, cacheControl: { ...page.cacheControl, revalidate: 1 } };
+}
+
+/** Whether a rendering gave an error status or threw, after which Next.js stores the previous value again. */
+function hasFailed(rendered: PageValue | null, previous: Page): boolean {
+  return rendered === null || rendered === previous.value || (rendered.status ?? 200) >= 400;
 }
 
 function pageOf({ lastModified, value, cacheControl }: StoredPage): Page {

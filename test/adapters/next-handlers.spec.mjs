@@ -151,20 +151,27 @@ describe("pageCacheHandler", () => {
     expect(await handler.get("/page", { kind: "APP_PAGE" })).toBeNull();
   });
 
-  /** Writes a build with the pages "/static" and "/periodic", and returns a handler for it. */
-  function handlerOfBuild(client, deploymentId, options) {
+  /** Writes a build with the pages "/static", "/periodic" and "/tagged", and returns a handler for it. */
+  function handlerOfBuild(client, deploymentId, { _requestHeaders, ...options } = {}) {
     const folder = mkdtempSync(join(import.meta.dirname, "node_modules/.build-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const write = (name, json) => writeFileSync(join(folder, name), JSON.stringify(json));
     mkdirSync(join(folder, "server/pages"), { recursive: true });
     write("BUILD_ID", 1);
     write("required-server-files.json", { config: { deploymentId } });
-    write("prerender-manifest.json", { routes: { "/periodic": { initialRevalidateSeconds: 60 } } });
-    for (const page of ["static", "periodic"])
+    write("prerender-manifest.json", {
+      routes: { "/periodic": { initialRevalidateSeconds: 3600 } },
+      preview: { previewModeId: "token" },
+    });
+    for (const [page, tag] of Object.entries({ static: "_N_T_/static", periodic: "_N_T_/", tagged: "news" }))
       for (const type of ["html", "json", "meta"])
-        write(`server/pages/${page}.${type}`, { headers: { "x-next-cache-tags": `_N_T_/${page}` } });
-    return new (pageCacheHandler(client, options))({ serverDistDir: join(folder, "server"), fs: nodeFs });
+        write(`server/pages/${page}.${type}`, { headers: { "x-next-cache-tags": tag } });
+    const context = { serverDistDir: join(folder, "server"), fs: nodeFs, _requestHeaders };
+    return new (pageCacheHandler(client, options))(context);
   }
+  const isStale = ({ cacheControl }) => cacheControl?.revalidate === 1;
+  const staleOf = (handler) =>
+    Promise.all(["/static", "/periodic", "/tagged"].map((key) => handler.get(key, PAGES).then(isStale)));
   const PAGES = { kind: "PAGES" };
 
   test("keeps the pages of two deploymentIds apart when their BUILD_ID is the same", async () => {
@@ -174,25 +181,65 @@ describe("pageCacheHandler", () => {
     expect(await handlerOfBuild(cache, "two").get("/other", PAGES)).toBeNull();
   });
 
-  test("serves a prerendered page in an outage only if it has no revalidate period", async () => {
-    const [reachable, away] = [handlerOfBuild(cache), handlerOfBuild(closed)];
-
-    expect(await reachable.get("/periodic", PAGES)).toMatchObject({ value: PAGES });
-    expect(await away.get("/periodic", PAGES)).toBeNull();
-    expect(await away.get("/static", PAGES)).toMatchObject({ value: PAGES });
+  test("serves prerendered pages in an outage, as stale if they have tags or a period", async () => {
+    expect(await staleOf(handlerOfBuild(closed))).toEqual([false, true, true]);
   });
 
   test.each([
-    ["as built when the cache is older than the build", -60_000, {}, [false, false]],
-    ["as stale when the cache is younger than the build", 60_000, {}, [true, true]],
-    ["as stale only if periodic with keepStaticPages", 60_000, { keepStaticPages: true }, [false, true]],
+    ["as built when the cache is older than the build", -60_000, {}, [false, false, false]],
+    ["as stale, unless static, when the cache is younger", 60_000, {}, [false, true, true]],
+    ["all as stale without keepStaticPages", 60_000, { keepStaticPages: false }, [true, true, true]],
   ])("serves prerendered pages %s", async (prefix, afterMs, options, expected) => {
     await cache.set(`${prefix}since`, Date.now() + afterMs);
-    const handler = handlerOfBuild(cache, undefined, { prefix, ...options });
 
-    const pages = [await handler.get("/static", PAGES), await handler.get("/periodic", PAGES)];
+    expect(await staleOf(handlerOfBuild(cache, undefined, { prefix, ...options }))).toEqual(expected);
+  });
 
-    expect(pages.map(({ cacheControl }) => cacheControl?.revalidate === 1)).toEqual(expected);
+  async function handlerOfYoungCache(_requestHeaders) {
+    const view = cache.view(crypto.randomUUID());
+    await view.set("next:since", Date.now() + 60_000);
+    return handlerOfBuild(view, undefined, { _requestHeaders });
+  }
+
+  test.each([
+    ["finds nothing", () => null],
+    ["has the status 404", () => ({ ...PAGES, html: "missing", status: 404 })],
+    ["throws", (previous) => previous],
+  ])("keeps a built page for a minute when a rendering that nobody asked for %s", async (_, render) => {
+    const handler = await handlerOfYoungCache({ "x-prerender-revalidate": "not the token" });
+    const { value } = await handler.get("/tagged", PAGES);
+
+    await handler.set("/tagged", render(value), { cacheControl: { revalidate: 3 } });
+
+    expect(await handler.get("/tagged", PAGES)).toMatchObject({ value, cacheControl: undefined });
+    const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 61_000);
+    expect(isStale(await handler.get("/tagged", PAGES).finally(() => clock.mockRestore()))).toBe(true);
+  });
+
+  test.each([
+    ["res.revalidate", { "x-prerender-revalidate": "token" }, []],
+    ["revalidateTag", {}, ["news"]],
+  ])("replaces a built page by a 404 after %s", async (_, headers, tags) => {
+    const handler = await handlerOfYoungCache(headers);
+    await handler.get("/tagged", PAGES);
+    await handler.revalidateTag(tags, { expire: 3600 });
+    await handler.get("/tagged", PAGES);
+
+    await handler.set("/tagged", null);
+
+    expect(await handler.get("/tagged", PAGES)).toMatchObject({ value: null });
+  });
+
+  test("misses a built page after invalidateTags, even when a later build has the same tag", async () => {
+    const view = cache.view("two-builds:");
+    const first = handlerOfBuild(view, "first");
+    expect(await first.get("/tagged", PAGES)).not.toBeNull();
+
+    await view.invalidateTags("news");
+
+    expect(await first.get("/tagged", PAGES)).toBeNull();
+    expect(await handlerOfBuild(view, "second").get("/tagged", PAGES)).not.toBeNull();
+    expect(await first.get("/tagged", PAGES)).toBeNull();
   });
 
   test("misses a prerendered page that another server replaced, after an eviction or in an emptied cache", async () => {

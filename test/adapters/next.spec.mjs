@@ -11,13 +11,16 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { connect } from "ringhold";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { downUrl, isPrevious, libraries, manual } from "./support.mjs";
+import { downUrl, libraries, manual } from "./support.mjs";
 
 const run = promisify(execFile);
 const app = join(libraries, ".next-app");
 const next = join(libraries, "node_modules/next/dist/bin/next");
+const { version } = JSON.parse(readFileSync(join(libraries, "node_modules/next/package.json"), "utf8"));
+const isNext15 = version.startsWith("15.");
 const secret = "the secret of the cluster for Next.js";
 const PATHS = ["/", "/live", "/remote", "/fetched"];
+const BUILD_ONLY = ["/build-only", "/build-only/throws", "/build-only/missing"];
 const undo = [];
 afterAll(async () => {
   for (const step of undo.reverse()) await step();
@@ -56,7 +59,7 @@ function writeApp() {
   for (const [, text, name] of manual.matchAll(/^```js\n(\/\/ ([\w.-]+\.mjs).*?)^```$/gms)) {
     writeFileSync(join(app, name === "next.config.mjs" ? "manual.config.mjs" : name), text);
   }
-  if (!isPrevious) return;
+  if (!isNext15) return;
   appendFileSync(join(app, "app/listed/[slug]/page.js"), "export const dynamicParams = false;\n");
   // Next.js 15 has the same functions under other names.
   const stamps = join(app, "app/stamp.js");
@@ -139,7 +142,7 @@ describe("Next.js", () => {
     expect(await stampAt(`${one}/built`)).toBe("server");
   });
 
-  test.skipIf(isPrevious).each([
+  test.skipIf(isNext15).each([
     ["a local cache", async () => ""],
     ["RINGHOLD_JOIN", async () => `127.0.0.1:${await freePort()}`],
   ])("shares entries between servers with %s", async (_mode, seeds) => {
@@ -172,7 +175,7 @@ describe("Next.js", () => {
   });
 
   // Next.js 15 has no profiles for revalidateTag.
-  test.skipIf(isPrevious).each(PATHS)("%s is served once more while it is renewed", async (path) => {
+  test.skipIf(isNext15).each(PATHS)("%s is served once more while it is renewed", async (path) => {
     await revalidate(one, { expire: 0 });
     const before = await stampAt(one + path);
 
@@ -208,19 +211,25 @@ describe("Next.js", () => {
 
       for (let time = 0; time < 2; time++) {
         expect(await stampAt(`${server}/built`)).toBe("server");
-        expect(await stampAt(`${server}/build-only`)).toBe("build");
+        for (const path of BUILD_ONLY) expect(await stampAt(server + path), path).toBe("build");
         expect(await stampAt(`${server}/listed/one`)).toBeDefined();
         await settled(server);
       }
     },
   );
 
-  test("a new container renders a prerendered page in the background when the cache has been emptied", async () => {
+  test("a new container renews only the pages with tags, and fails none, when the cache has been emptied", async () => {
     await cache.clear();
     rmSync(join(app, ".next/server/ringhold-replaced.txt"));
+    const built = stampIn(readFileSync(join(app, ".next/server/app/index.html"), "utf8"));
     const server = await serve(env);
+    const kept = ["/built", ...BUILD_ONLY];
 
-    await vi.waitFor(async () => expect(await stampAt(`${server}/built`)).toBe("server"), 30_000);
-    expect(await stampAt(`${server}/build-only`)).toBe("build");
+    for (const path of kept) expect(await stampAt(server + path), path).toBe("build");
+    expect(await stampAt(server)).toBe(built);
+    await vi.waitFor(async () => expect(await stampAt(server)).not.toBe(built), 30_000);
+
+    await settled(server);
+    for (const path of kept) expect(await stampAt(server + path), path).toBe("build");
   });
 });

@@ -10,6 +10,7 @@ import { createHash } from "node:crypto";
 import type { Cache } from "../../index.ts";
 
 const KEY_BYTES_MAX = 1024;
+const TAG_BYTES_MAX = 255;
 const DIGEST_LABEL = "~ringhold-sha256:";
 const DIGEST_LENGTH = 64;
 
@@ -23,8 +24,17 @@ const TAKES_SHORT_KEYS = new WeakMap<Cache, boolean>();
 /** Returns the key under which Ringhold stores the entry: `key` itself if valid, otherwise a hashed form. */
 export function nameOf(cache: Cache, key: string): string {
   if ((isShortKeyOf(cache, key) || isKeyOf(cache, key)) && !isHashed(key)) return key;
-  // Hash as UTF-16, because UTF-8 would turn all unpaired surrogates into the same character.
-  return headOf(key) + DIGEST_LABEL + createHash("sha256").update(key, "utf16le").digest("hex");
+  return headOf(key) + digestOf(key);
+}
+
+/** Returns `tag` itself if the cluster accepts it as a tag, and otherwise its hash. */
+export function tagOf(tag: string): string {
+  return isClusterTag(tag) ? tag : digestOf(tag);
+}
+
+/** Whether a library's tag can be a Ringhold tag. */
+export function isClusterTag(tag: string): boolean {
+  return tag !== "" && Buffer.byteLength(tag) <= TAG_BYTES_MAX && !/\p{Surrogate}/u.test(tag);
 }
 
 /** Returns whether `name` has the form of a key that {@link nameOf} has hashed. */
@@ -43,6 +53,11 @@ export function headOf(key: string): string {
  */
 export function isView(cache: Cache): boolean {
   return !isKeyOf(cache, "k".repeat(KEY_BYTES_MAX));
+}
+
+/** Hashes UTF-16, because UTF-8 would turn all unpaired surrogates into the same character. */
+function digestOf(text: string): string {
+  return DIGEST_LABEL + createHash("sha256").update(text, "utf16le").digest("hex");
 }
 
 /** A quick check that most keys pass. It saves creating a view for each call. */

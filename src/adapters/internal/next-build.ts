@@ -13,6 +13,8 @@ const FILE_CACHE = "next/dist/server/lib/incremental-cache/file-system-cache.js"
  * for comparison or in place of a 404, so the handler sees the files dated this far ahead (317 years).
  */
 const POSTDATED_MS = 1e13;
+/** Where a Next.js process keeps the lifetimes of the pages that it has rendered. */
+const LIFETIMES = "next/dist/server/lib/incremental-cache/shared-cache-controls.external.js";
 /** The list of prerendered pages, which a build writes after the pages. */
 const MANIFEST = "prerender-manifest.json";
 /** Memory for prerendered pages. Beyond it, the least recently used are read from their files again. */
@@ -21,6 +23,7 @@ const MEMORY_BYTES_MAX = 16 * 1024 * 1024;
 export interface PageValue {
   readonly kind: string;
   readonly headers?: Readonly<Record<string, unknown>> | undefined;
+  readonly status?: number | undefined;
   readonly html?: unknown;
   readonly body?: unknown;
   readonly postponed?: unknown;
@@ -48,6 +51,7 @@ interface Route {
 }
 
 interface Manifest {
+  readonly preview?: { readonly previewModeId: string };
   readonly routes?: Readonly<Record<string, Route>>;
   readonly dynamicRoutes?: Readonly<Record<string, { readonly fallback?: unknown }>>;
 }
@@ -57,6 +61,7 @@ export class NextBuild {
   readonly id: string;
   readonly folder: string;
   readonly #files: FileCache | undefined;
+  readonly #lifetimes: Map<string, Lifetime> | undefined;
   #manifest: Manifest | undefined;
 
   /** @param fs The file system that Next.js gives a cache handler. Without it, no page is read. */
@@ -69,6 +74,7 @@ export class NextBuild {
     const parts = new Set([this.#text("BUILD_ID"), config?.deploymentId, process.env.NEXT_DEPLOYMENT_ID]);
     this.id = [...parts].map((part) => (part ? `${part}:` : "")).join("");
     this.#files = fs === undefined ? undefined : openFileCache(serverDistDir, fs);
+    this.#lifetimes = openLifetimes(serverDistDir);
   }
 
   /** False while `next build` runs, which creates cache handlers too. */
@@ -86,15 +92,31 @@ export class NextBuild {
     return page ? { ...page, lastModified: page.lastModified % POSTDATED_MS } : undefined;
   }
 
-  /** Whether the page has a `revalidate` period. */
-  isPeriodic(key: string): boolean {
-    return typeof this.#routeOf(key)?.initialRevalidateSeconds === "number";
+  /** Returns the page's `revalidate` period, or Infinity. */
+  periodMsOf(key: string): number {
+    return (this.#routeOf(key)?.initialRevalidateSeconds || Number.POSITIVE_INFINITY) * 1000;
+  }
+
+  /**
+   * Makes Next.js use this lifetime for the page, or else that of the build. Up to version 16.3, it ignores
+   * the `cacheControl` that a cache handler returns.
+   */
+  setLifetime(key: string, lifetime: Lifetime | undefined): void {
+    const name = key.includes("/$/") ? key : key.replace(/\/index$/, "") || "/";
+    if (lifetime === undefined) this.#lifetimes?.delete(name);
+    else this.#lifetimes?.set(name, lifetime);
+  }
+
+  /** Whether a request with these headers comes from the application's `res.revalidate()`. */
+  isRevalidation(headers: Readonly<Record<string, unknown>> = {}): boolean {
+    const token = headers["x-prerender-revalidate"];
+    return token !== undefined && token === this.#readManifest().preview?.previewModeId;
   }
 
   /** Whether the page's route allows only the paths that the build listed: `dynamicParams = false`. */
   isListed(key: string): boolean {
     const source = this.#routeOf(key)?.srcRoute ?? "";
-    return this.#manifest?.dynamicRoutes?.[source]?.fallback === false;
+    return this.#readManifest().dynamicRoutes?.[source]?.fallback === false;
   }
 
   /** Returns the tags of all prerendered pages. Only the App Router has tags. */
@@ -108,10 +130,14 @@ export class NextBuild {
     return [...tags];
   }
 
-  #routeOf(key: string): Route | undefined {
+  #readManifest(): Manifest {
     this.#manifest ??= JSON.parse(this.#text(MANIFEST) ?? "{}") as Manifest;
+    return this.#manifest;
+  }
+
+  #routeOf(key: string): Route | undefined {
     // A key is the page's file name, which newer versions put after a namespace that ends in "/$".
-    return this.#manifest.routes?.[key.replace(/^.*?\/\$(?=\/)/, "").replace(/^\/index(\/|$)/, "/")];
+    return this.#readManifest().routes?.[key.replace(/^.*?\/\$(?=\/)/, "").replace(/^\/index(\/|$)/, "/")];
   }
 
   #text(name: string): string | undefined {
@@ -146,6 +172,18 @@ function openFileCache(serverDistDir: string, fs: unknown): FileCache | undefine
     });
   } catch (error) {
     console.warn("Ringhold cannot read the pages of next build, so they are rendered again:", error);
+    return undefined;
+  }
+}
+
+function openLifetimes(serverDistDir: string): Map<string, Lifetime> | undefined {
+  try {
+    const loaded = createRequire(serverDistDir)(LIFETIMES) as {
+      SharedCacheControls: { cacheControls: Map<string, Lifetime> };
+    };
+    return loaded.SharedCacheControls.cacheControls;
+  } catch {
+    // Each version that has `revalidateTag(tag, "max")` and ignores `cacheControl` has this module.
     return undefined;
   }
 }

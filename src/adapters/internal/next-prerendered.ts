@@ -1,25 +1,27 @@
 // Decides whether a page that `next build` prerendered may be served when the cache has none. The miss may
-// also mean that a newer page was evicted, invalidated or lost, so four kinds of small entries keep track:
+// also mean that a newer page was evicted, invalidated or lost, so small pinned entries keep track:
 //
-//   since             pinned; when the application first used this cache
-//   build:ID          pinned; 1 if that was before the build ended, so that none of its records is lost
-//   build:ID:tag:TAG  has the tag, so that `cache.invalidateTags` removes it
-//   replaced:PAGE     pinned; when a prerendered page was last replaced by a different rendering
+//   since           when the application first used this cache
+//   built-tag:TAG   when this entry was written; it has the tag, so that `cache.invalidateTags` removes it
+//   built:ID        the build's `Registration`, written after the entries of its tags
+//   replaced:PAGE   when a prerendered page was last replaced by a different rendering
 //
-// A page that is known to be outdated is a miss. Without the 1, a missing record proves nothing, and the page
-// is stale. A miss would fail each request for a page that needs files that only the build had, whereas
-// Next.js keeps a stale page if rendering it fails.
+// 1. Only a record of its revalidation makes a page a miss, because a server may be unable to render it.
+// 2. If records may be missing, a page with tags or a `revalidate` period is unverified: it is served, and
+//    rendered in the background. An error or a 404 of that rendering is discarded.
 
 import { isDeepStrictEqual } from "node:util";
 import type { Cache } from "../../index.ts";
+import type { ReportFailure } from "./failure-reporter.ts";
+import { isClusterTag } from "./long-key-hashing.ts";
 import { type NextBuild, type Page, type PageValue, tagsOf } from "./next-build.ts";
 import { ReplacedPages } from "./next-replaced-pages.ts";
-import { isClusterTag, nowMs, shortened } from "./next-tags.ts";
+import { nowMs, shortened } from "./next-tags.ts";
 
 /** Next.js derives tags with this prefix from each page's path. */
 const IMPLICIT_TAG = "_N_T_";
-/** Bounds the entries of earlier builds. Afterwards, a prerendered page with tags is rendered once. */
-const TAG_TTL = "7d";
+/** The pause before another rendering of an unverified page, after one has failed. */
+const RETRY_MS = 60_000;
 const WRITES_IN_FLIGHT_MAX = 100;
 const PAGE_KINDS = ["APP_PAGE", "APP_ROUTE", "PAGES"];
 const PINNED = { pinned: true, ttl: Number.POSITIVE_INFINITY } as const;
@@ -29,6 +31,19 @@ const EXPIRED = -1;
 export interface PrerenderedOptions {
   readonly prefix: string;
   readonly keepStaticPages: boolean;
+  readonly report: ReportFailure;
+}
+
+export interface FoundPage {
+  readonly page: Page;
+  readonly isUnverified?: boolean;
+}
+
+interface Registration {
+  /** Whether the application used the cache before the build ended, so that no record of it is lost. */
+  readonly isComplete: boolean;
+  /** The latest time in the entries of the build's tags. A later one was written after an invalidation. */
+  readonly taggedAt: number;
 }
 
 /** Records the application's first use of this cache, by a server or by `next build`. */
@@ -41,47 +56,58 @@ export class PrerenderedPages {
   readonly #options: PrerenderedOptions;
   readonly #build: NextBuild;
   readonly #buildKey: string;
-  readonly #registered: Promise<boolean>;
-  readonly #tagsWritten: Promise<void>;
+  readonly #registered: Promise<void>;
+  /** When to render an unverified page again. At most one entry for each page of the build. */
+  readonly #retryAt = new Map<string, number>();
   readonly replacedHere: ReplacedPages;
 
   constructor(cache: Promise<Cache>, build: NextBuild, options: PrerenderedOptions) {
     this.#cache = cache;
     this.#options = options;
     this.#build = build;
-    this.#buildKey = `${options.prefix}build:${build.id}`;
+    this.#buildKey = `${options.prefix}built:${build.id}`;
     this.replacedHere = new ReplacedPages(build);
-    // After a failure the entries are missing, which only causes renderings.
-    this.#registered = this.#register().catch(() => false);
-    this.#tagsWritten = this.#writeTags().catch(() => undefined);
+    this.#registered = this.#register().catch(options.report);
   }
 
-  /** Returns the page unless it is known to be outdated, and whether it may be. */
-  async get(key: string, context: object): Promise<{ page: Page; isStale: boolean } | undefined> {
+  /** Returns the page unless it is known to be outdated. */
+  async get(key: string, context: object): Promise<FoundPage | undefined> {
+    const found = await this.getLocally(key, context);
+    if (found === undefined) return undefined;
+    const { page } = found;
+    const tagKeys = explicit(tagsOf(page.value)).map((tag) => this.#tagKey(tag));
+    if (found.isUnverified || tagKeys.length > 0) await this.#registered;
+    const records = await (await this.#cache).getMany([this.#buildKey, this.#replacedKey(key), ...tagKeys]);
+    const [registration, replacedAt = 0, ...times] = records as [Registration?, ...(number | undefined)[]];
+    if (replacedAt > page.lastModified) return undefined;
+    if (registration && times.some((at) => at === undefined || at > registration.taggedAt)) return undefined;
+    return registration?.isComplete ? { page } : found;
+  }
+
+  /** As {@link get}, with only this server's records. */
+  async getLocally(key: string, context: object): Promise<FoundPage | undefined> {
     const page = await this.#build.page(key, context);
     if (page === undefined || this.replacedHere.has(key)) return undefined;
-    const tagKeys = explicit(tagsOf(page.value)).map((tag) => this.#tagKey(tag));
-    await (tagKeys.length > 0 ? this.#tagsWritten : this.#registered);
-    const names = [this.#replacedKey(key), this.#buildKey, ...tagKeys];
-    const [replacedAt = 0, isComplete, ...found] = await (await this.#cache).getMany<number>(names);
-    if (replacedAt > page.lastModified || found.includes(undefined)) return undefined;
     // Only the build renders the Pages Router's placeholder for `fallback: true`.
-    const isPlaceholder =
-      page.value?.kind === "PAGES" && "isFallback" in context && context.isFallback === true;
-    const isKept = isPlaceholder || (this.#options.keepStaticPages && this.#isStatic(key, page));
-    return { page, isStale: isComplete !== 1 && !isKept };
+    if (page.value?.kind === "PAGES" && "isFallback" in context && context.isFallback) return { page };
+    const dueAt = page.lastModified + this.#build.periodMsOf(key);
+    const isStatic = dueAt === Number.POSITIVE_INFINITY && explicit(tagsOf(page.value)).length === 0;
+    if (isStatic && this.#options.keepStaticPages) return { page };
+    // Next.js itself renders a page whose period has ended.
+    return { page, isUnverified: nowMs() < dueAt && nowMs() >= (this.#retryAt.get(key) ?? 0) };
   }
 
-  /** Returns the page if it may be served while the cache does not answer. */
-  async getStatic(key: string, context: object): Promise<Page | undefined> {
-    const page = await this.#build.page(key, context);
-    return page !== undefined && this.#isStatic(key, page) && !this.replacedHere.has(key) ? page : undefined;
+  /** Serves an unverified page as built for a while, because its rendering has failed. */
+  postpone(key: string): void {
+    this.#retryAt.set(key, nowMs() + RETRY_MS);
   }
 
-  /** Returns the page as expired if Next.js would answer a miss with 404, instead of rendering it. */
+  /** Returns the page as expired if Next.js could answer a miss with 404, instead of rendering it. */
   async getListed(key: string, context: object): Promise<Page | undefined> {
     const page = this.#build.isListed(key) ? await this.#build.page(key, context) : undefined;
-    return page?.value?.kind === "APP_PAGE" && isLegacy(page) ? asStale(page) : undefined;
+    // The versions that read a `cacheControl` from the build's files do render it.
+    const isAffected = page?.value?.kind === "APP_PAGE" && !("cacheControl" in page);
+    return isAffected ? { ...page, lastModified: EXPIRED } : undefined;
   }
 
   /** Whether the build has this page with other content. A failed rendering stores the same content. */
@@ -97,48 +123,32 @@ export class PrerenderedPages {
     await (await this.#cache).set(this.#replacedKey(key), nowMs(), PINNED);
   }
 
-  /** Returns whether this is the build's first server. */
-  async #register(): Promise<boolean> {
+  async #register(): Promise<void> {
     const cache = await this.#cache;
+    if (await cache.has(this.#buildKey)) return;
     const since = await cache.get<number>(`${this.#options.prefix}since`);
-    const isComplete = since !== undefined && since < this.#build.builtAt;
-    return cache.set(this.#buildKey, Number(isComplete), { ...PINNED, ifAbsent: true });
-  }
-
-  async #writeTags(): Promise<void> {
-    if (!(await this.#registered)) return;
-    const cache = await this.#cache;
     const tags = explicit(await this.#build.tags());
-    const write = (tag: string): Promise<boolean> =>
-      cache.set(this.#tagKey(tag), 1, { tags: [tag], ttl: TAG_TTL });
-    for (let from = 0; from < tags.length; from += WRITES_IN_FLIGHT_MAX)
-      await Promise.all(tags.slice(from, from + WRITES_IN_FLIGHT_MAX).map(write));
-  }
-
-  #isStatic(key: string, { value }: Page): boolean {
-    return explicit(tagsOf(value)).length === 0 && !this.#build.isPeriodic(key);
+    const write = async (tag: string): Promise<number> => {
+      await cache.set(this.#tagKey(tag), nowMs(), { ...PINNED, tags: [tag], ifAbsent: true });
+      return (await cache.get<number>(this.#tagKey(tag), { near: false })) ?? 0;
+    };
+    let taggedAt = 0;
+    for (let from = 0; from < tags.length; from += WRITES_IN_FLIGHT_MAX) {
+      const times = await Promise.all(tags.slice(from, from + WRITES_IN_FLIGHT_MAX).map(write));
+      taggedAt = Math.max(taggedAt, ...times);
+    }
+    const isComplete = since !== undefined && since < this.#build.builtAt;
+    const registration: Registration = { isComplete, taggedAt };
+    await cache.set(this.#buildKey, registration, { ...PINNED, ifAbsent: true });
   }
 
   #tagKey(tag: string): string {
-    return `${this.#buildKey}tag:${shortened(tag)}`;
+    return `${this.#options.prefix}built-tag:${shortened(tag)}`;
   }
 
   #replacedKey(key: string): string {
     return `${this.#options.prefix}replaced:${shortened(key)}`;
   }
-}
-
-/** Backdates a page so that Next.js treats it as stale: it serves the page once more and refreshes it. */
-export function asStale(page: Page): Page {
-  // Cached `fetch` data may have any revalidation period. Use the earliest date, which is always stale.
-  if (page.value?.kind === "FETCH") return { ...page, lastModified: Number.MIN_SAFE_INTEGER };
-  if (isLegacy(page)) return { ...page, lastModified: EXPIRED };
-  return { ...page, lastModified: nowMs() - 2000, cacheControl: { ...page.cacheControl, revalidate: 1 } };
-}
-
-/** Whether the page was read by a Next.js, such as 15, that takes no `cacheControl` from a cache handler. */
-function isLegacy(page: Page): boolean {
-  return !("cacheControl" in page);
 }
 
 function contentOf(value: PageValue | null): unknown {

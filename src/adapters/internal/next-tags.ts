@@ -3,16 +3,13 @@
 
 import { createHash } from "node:crypto";
 import type { Cache } from "../../index.ts";
+import { isClusterTag } from "./long-key-hashing.ts";
 
 /** Longer keys are hashed. Next.js keys can be long, because they contain the cached function's arguments. */
 const KEY_CHARACTERS_MAX = 200;
 
-/**
- * Ringhold's limits on the number of tags per entry and on a tag's size. Tags beyond these limits are not
- * stored as Ringhold tags, but their revalidation times are still checked on reads.
- */
+/** Ringhold's limit on the tags of an entry. The revalidation times of further ones are still checked. */
 const TAGS_MAX = 64;
-const TAG_BYTES_MAX = 255;
 
 const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
@@ -92,18 +89,15 @@ export function nowMs(): number {
 
 /** Returns a Next.js key or tag for use within a Ringhold key: hashed if too long or not valid Unicode. */
 export function shortened(key: string): string {
-  const isUsable = key.length <= KEY_CHARACTERS_MAX && !UNPAIRED_SURROGATE.test(key);
-  return isUsable ? key : createHash("sha256").update(key).digest("hex");
+  // UTF-8 would turn all unpaired surrogates into the same character.
+  const encoding = UNPAIRED_SURROGATE.test(key) ? "utf16le" : "utf8";
+  const isUsable = key.length <= KEY_CHARACTERS_MAX && encoding === "utf8";
+  return isUsable ? key : createHash("sha256").update(key, encoding).digest("hex");
 }
 
 /** Returns those Next.js tags that can be stored as Ringhold tags, which are limited in size and number. */
 export function ownTags(tags: readonly string[]): readonly string[] {
   return tags.filter(isClusterTag).slice(0, TAGS_MAX);
-}
-
-/** Whether a Next.js tag can be a Ringhold tag. */
-export function isClusterTag(tag: string): boolean {
-  return tag !== "" && Buffer.byteLength(tag) <= TAG_BYTES_MAX && !UNPAIRED_SURROGATE.test(tag);
 }
 
 /** Returns a cutoff time: entries with this tag that were created before it have expired. */

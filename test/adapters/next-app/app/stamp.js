@@ -14,3 +14,9 @@ export async function remoteStamp() {
   cacheLife("hours");
   return crypto.randomUUID();
 }
+
+/** Gives the calling page a `revalidate` period, and no tag. */
+export async function hourly() {
+  "use cache";
+  cacheLife("hours");
+}
