@@ -3,14 +3,24 @@
 // routes, so they must load there. `next start` then gives edge code the page cache of its Node.js process.
 
 import { CacheError } from "./base/errors.ts";
-import { TRACED_CALLS } from "./base/traced-calls.ts";
+import { TRACED_CALLS, TRACED_COLLECTION_CALLS } from "./base/traced-calls.ts";
+
+/** The calls that return no promise, and therefore throw. */
+const SYNCHRONOUS_CALLS = ["keys", "watch", "subscribe", "election", "stats", "locate", "topology"];
 
 export { CacheError, connect as createCache, nothing as loaded, unsupported as startNode };
 
 /** Returns a cache whose calls reject. Rejecting here would fail each module that awaits its cache. */
 export async function connect(): Promise<object> {
-  const calls = Object.fromEntries(TRACED_CALLS.map((name) => [name, unsupported]));
-  const cache: object = { ...calls, view: () => cache, close: nothing };
+  const collections = Object.entries(TRACED_COLLECTION_CALLS);
+  const cache: object = {
+    ...methods(TRACED_CALLS, unsupported),
+    ...methods(SYNCHRONOUS_CALLS, refuse),
+    ...Object.fromEntries(collections.map(([name, calls]) => [name, () => methods(calls, unsupported)])),
+    view: () => cache,
+    close: nothing,
+    [Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose")]: nothing,
+  };
   return cache;
 }
 
@@ -35,9 +45,17 @@ export function pageCacheHandler(): new () => object {
   };
 }
 
+function methods(names: readonly string[], method: () => unknown): object {
+  return Object.fromEntries(names.map((name) => [name, method]));
+}
+
 async function nothing(): Promise<undefined> {}
 
 async function unsupported(): Promise<never> {
+  refuse();
+}
+
+function refuse(): never {
   const message =
     'Cannot use Ringhold in the edge runtime: give this route or middleware the runtime "nodejs"';
   throw new CacheError("ERR_UNSUPPORTED", message, { applied: "no" });
