@@ -4,6 +4,7 @@
 // Increments are idempotent: a call is counted exactly once, even if it is retried after a node failure.
 
 import type { Cache } from "../index.ts";
+import { failureReporter } from "./internal/failure-reporter.ts";
 import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
 import type { Window } from "./internal/flood-guard.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
@@ -50,6 +51,7 @@ export class RateLimitStore {
   readonly prefix: string;
   readonly #cache: Cache;
   readonly #counters: Counters;
+  readonly #report = failureReporter("A rate limiter cannot take a request back");
   #windowMs = 60_000;
   #limit = NO_LIMIT;
 
@@ -76,9 +78,9 @@ export class RateLimitStore {
     return infoOf(await this.#counters.hit(key, { limit: this.#limit, windowMs: this.#windowMs }));
   }
 
-  /** Subtracts one call from the client's count. */
+  /** Subtracts one call from the client's count. Never rejects: express-rate-limit 7 would not catch that. */
   async decrement(key: string): Promise<void> {
-    await this.#counters.refund(key, this.#windowMs);
+    await this.#counters.refund(key, this.#windowMs).catch(this.#report);
   }
 
   async resetKey(key: string): Promise<void> {

@@ -2,6 +2,7 @@
 // expires.
 
 import type { Cache } from "../../index.ts";
+import { rethrowingReporter } from "./failure-reporter.ts";
 import { FloodGuard, type Window } from "./flood-guard.ts";
 import { nameOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
@@ -12,13 +13,15 @@ const WINDOW_MS_MIN = 1;
 /** A rate limit key. It may be a number, because applications often use a numeric user ID. */
 type Key = string | number;
 
-/** Counters for keys of any length. For `add` and `set`, a window of 0 ms never ends. */
+/** Counters for any key. For `add` and `set`, a window of 0 ms never ends, and errors are reported. */
 export class Counters {
   readonly #cache: Cache;
   readonly #floods = new FloodGuard();
+  readonly #fail: (error: unknown) => never;
 
   constructor(cache: Cache) {
     this.#cache = cache;
+    this.#fail = rethrowingReporter(cache);
   }
 
   /** Counts one call. Far above `limit`, the count may lack other processes' calls of the last second. */
@@ -36,10 +39,9 @@ export class Counters {
   /** Increments the counter, and starts a new window if none is active. */
   async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
     const name = this.#nameOf(key);
-    const { value, expiresAt = 0 } = await this.#cache.increment(name, by, {
-      ttl: ttlOf(windowMs),
-      withExpiry: true,
-    });
+    const { value, expiresAt = 0 } = await this.#cache
+      .increment(name, by, { ttl: ttlOf(windowMs), withExpiry: true })
+      .catch(this.#fail);
     return { count: value, endsAt: expiresAt };
   }
 
@@ -48,7 +50,7 @@ export class Counters {
     key: Key,
     { count, windowMs }: { readonly count: number; readonly windowMs: number },
   ): Promise<Window> {
-    await this.#cache.set(this.#nameOf(key), count, { ttl: ttlOf(windowMs) });
+    await this.#cache.set(this.#nameOf(key), count, { ttl: ttlOf(windowMs) }).catch(this.#fail);
     return { count, endsAt: newEnd(windowMs) };
   }
 

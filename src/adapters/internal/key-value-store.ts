@@ -4,6 +4,7 @@
 
 import { hasLockFields, LOCK_PREFIX } from "../../base/lock-format.ts";
 import type { Cache, CacheEntry, ReadOptions, Ttl, ViewOptions } from "../../index.ts";
+import { rethrowingReporter } from "./failure-reporter.ts";
 import { headOf, isHashed, nameOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
 
@@ -20,48 +21,50 @@ export interface StoreEntry {
 /** The value stored under a hashed key. The original key is kept as JSON, so lone surrogates survive. */
 type KeyedValue = readonly [keyJson: string, value: unknown];
 
-/** The cache operations that adapters need, for keys of any length. Cache errors pass through unchanged. */
+/** The cache operations that adapters need, for keys of any length. Errors are reported, and passed on. */
 export class LibraryStore {
   readonly #cache: Cache;
   readonly #prefix: string;
+  readonly #fail: (error: unknown) => never;
 
   /** @param prefix The adapter's own prefix within `cache`, whose entries get the `defaults`. */
   constructor(cache: Cache, prefix = "", defaults?: ViewOptions) {
     this.#cache = prefix === "" ? cache : cache.view(prefix, defaults);
     this.#prefix = prefix;
+    this.#fail = rethrowingReporter(cache);
   }
 
   async get<T>(key: string): Promise<T | undefined> {
     const name = this.#nameOf(key);
-    return valueIn<T>(name, await this.#cache.get(name));
+    return valueIn<T>(name, await this.#cache.get(name).catch(this.#fail));
   }
 
   async getEntry<T>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
     const name = this.#nameOf(key);
-    const entry = await this.#cache.getEntry(name, options);
+    const entry = await this.#cache.getEntry(name, options).catch(this.#fail);
     const value = valueIn<T>(name, entry?.value);
     return entry === undefined || value === undefined ? undefined : { ...entry, value };
   }
 
   async getMany<T>(keys: readonly string[]): Promise<(T | undefined)[]> {
     const names = keys.map((key) => this.#nameOf(key));
-    const stored = await this.#cache.getMany(names);
+    const stored = await this.#cache.getMany(names).catch(this.#fail);
     return names.map((name, index) => valueIn<T>(name, stored[index]));
   }
 
   async take<T>(key: string): Promise<T | undefined> {
     const name = this.#nameOf(key);
-    return valueIn<T>(name, await this.#cache.take(name));
+    return valueIn<T>(name, await this.#cache.take(name).catch(this.#fail));
   }
 
   has(key: string): Promise<boolean> {
-    return this.#cache.has(this.#nameOf(key));
+    return this.#cache.has(this.#nameOf(key)).catch(this.#fail);
   }
 
   async set(entry: StoreEntry): Promise<void> {
     const { key, value, ttl } = this.#storedForm(entry);
-    if (hasPassed(ttl)) await this.#cache.delete(key);
-    else await this.#cache.set(key, value, { ttl });
+    if (hasPassed(ttl)) await this.#cache.delete(key).catch(this.#fail);
+    else await this.#cache.set(key, value, { ttl }).catch(this.#fail);
   }
 
   /** Replaces the entry if it still has this version, and returns whether it did. */
@@ -77,29 +80,35 @@ export class LibraryStore {
     const last = [...new Map(entries.map((entry) => [entry.key, entry])).values()];
     const passed = last.filter(({ ttl }) => hasPassed(ttl)).map(({ key }) => key);
     const live = last.filter(({ ttl }) => !hasPassed(ttl));
-    await this.#cache.setMany(live.map((entry) => this.#storedForm(entry)));
+    await this.#cache.setMany(live.map((entry) => this.#storedForm(entry))).catch(this.#fail);
     if (passed.length > 0) await this.deleteMany(passed);
   }
 
   touch(key: string, ttl: Ttl): Promise<boolean> {
     if (hasPassed(ttl)) return this.delete(key);
-    return this.#cache.touch(this.#nameOf(key), typeof ttl === "number" ? boundedTtl(ttl) : ttl);
+    return this.#cache
+      .touch(this.#nameOf(key), typeof ttl === "number" ? boundedTtl(ttl) : ttl)
+      .catch(this.#fail);
   }
 
   delete(key: string): Promise<boolean> {
-    return this.#cache.delete(this.#nameOf(key));
+    return this.#cache.delete(this.#nameOf(key)).catch(this.#fail);
   }
 
   /** Returns how many of the keys existed. */
   deleteMany(keys: readonly string[]): Promise<number> {
-    return this.#cache.deleteMany(keys.map((key) => this.#nameOf(key)));
+    return this.#cache.deleteMany(keys.map((key) => this.#nameOf(key))).catch(this.#fail);
   }
 
   /**
    * Deletes the keys that begin with `prefix`, in one step if possible. They are listed instead if the prefix
    * overlaps that of the cache's locks, or is longer than the 128 code points that a hashed key keeps.
    */
-  async clear(prefix = ""): Promise<void> {
+  clear(prefix = ""): Promise<void> {
+    return this.#clear(prefix).catch(this.#fail);
+  }
+
+  async #clear(prefix: string): Promise<void> {
     const whole = this.#prefix + prefix;
     if (headOf(prefix) !== prefix) {
       for await (const names of this.#pages(prefix)) await this.deleteMany(await this.#keysOf(names, prefix));
