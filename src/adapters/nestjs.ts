@@ -1,13 +1,16 @@
-// Storage for @nestjs/throttler: a fixed-window counter for each visitor and route. The first request over
-// the limit moves the end of the window to the end of the block, so a block needs no entry of its own.
+// Storage for @nestjs/throttler: a fixed-window counter for each visitor and route. A request over the limit
+// replaces the window with a block, which is a count above any limit, so a block needs no entry of its own.
 
 import type { Cache } from "../index.ts";
 import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
 
+/** Higher counts stand for a block, which lasts even if a `limit` function then returns more. */
+const BLOCKED = 2 ** 40;
+
 export interface ThrottlerStorageOptions {
   /** Key prefix. Each application that shares a cluster needs its own. @default "throttler:" */
   readonly prefix?: string | undefined;
-  /** Whether a request is allowed when the cache fails. Otherwise it fails too. @default false */
+  /** Whether a request is allowed when the cache fails. There is a warning either way. @default false */
   readonly passOnStoreError?: boolean | undefined;
 }
 
@@ -50,13 +53,14 @@ export class RingholdThrottlerStorage {
   ): Promise<ThrottlerRecord> {
     const name = `${throttlerName}:${key}`;
     try {
-      const window = await this.#counters.hit(name, { limit, windowMs: ttl });
-      const startsBlock = window.count === Math.floor(limit) + 1 && blockDuration > 0;
-      if (startsBlock) await this.#counters.extend(name, blockDuration);
-      const timeToExpire = Math.ceil((startsBlock ? blockDuration : msLeft(window)) / 1000);
-      const isBlocked = window.count > limit;
+      const blocks = blockDuration > 0;
+      let window = await this.#counters.hit(name, { limit: blocks ? BLOCKED : limit, windowMs: ttl });
+      if (blocks && window.count > limit && window.count <= BLOCKED)
+        window = await this.#counters.set(name, { count: BLOCKED + 1, windowMs: blockDuration });
+      const timeToExpire = Math.ceil(msLeft(window) / 1000);
+      const isBlocked = window.count > Math.min(limit, BLOCKED);
       return {
-        totalHits: window.count,
+        totalHits: isBlocked ? Math.floor(limit) + 1 : window.count,
         timeToExpire,
         isBlocked,
         timeToBlockExpire: isBlocked ? timeToExpire : 0,
