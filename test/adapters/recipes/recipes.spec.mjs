@@ -5,14 +5,19 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { serve } from "@hono/node-server";
 import { ThrottlerStorageService } from "@nestjs/throttler";
+import { betterAuth } from "better-auth";
+import { getMigrations } from "better-auth/db/migration";
 import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { connect } from "ringhold";
+import { secondaryStorage } from "ringhold/better-auth";
 import { RingholdThrottlerStorage } from "ringhold/nestjs";
 import initSqlJs from "sql.js";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { cluster, downUrl } from "../support.mjs";
+import { hasPostgres, startPostgres } from "./databases.mjs";
 import { devDependencies } from "./package.json";
 
 const root = join(import.meta.dirname, "../../..");
@@ -28,6 +33,12 @@ beforeAll(async () => {
       join(folder, name),
       text.replace("createCache()", "createCache({ timeout: Number(process.env.TIMEOUT ?? 10_000) })"),
     );
+  writeFileSync(
+    join(folder, "types.ts"),
+    `import type { Cache } from "drizzle-orm/cache/core";
+    import { queryCache } from "./query-cache.js";
+    queryCache satisfies Cache;`,
+  );
   const compilerOptions = {
     module: "nodenext",
     types: ["node"],
@@ -106,6 +117,23 @@ test.each([0, 60_000, 6_000_000])(
   },
 );
 
+test.each([
+  ["parallel requests start a long block", 6_000_000, [Array(12).fill(3), [3]]],
+  ["parallel requests start a short block", 100_000, [Array(12).fill(3), [3]]],
+  ["the limit falls below the count", 6_000_000, [Array(8).fill(10), [2], [2]]],
+  ["the limit rises during a block", 6_000_000, [[2, 2, 2], [10], [Number.MAX_SAFE_INTEGER]]],
+])("RingholdThrottlerStorage answers as NestJS's own storage when %s", async (key, block, rounds) => {
+  const waitsOf = async (storage, limits) => {
+    const records = await Promise.all(
+      limits.map((limit) => storage.increment(key, 600_000, limit, block, "default")),
+    );
+    return records.map((one) => one.isBlocked && Math.round(one.timeToBlockExpire / 100)).sort();
+  };
+  const [own, control] = [new RingholdThrottlerStorage(cache), new ThrottlerStorageService()];
+
+  for (const limits of rounds) expect(await waitsOf(own, limits)).toEqual(await waitsOf(control, limits));
+});
+
 test("RingholdThrottlerStorage counts anew when a block has ended", async () => {
   const storage = new RingholdThrottlerStorage(cache);
   const hit = () => storage.increment("brief", 600_000, 1, 50, "default");
@@ -115,35 +143,104 @@ test("RingholdThrottlerStorage counts anew when a block has ended", async () => 
   await vi.waitFor(async () => expect(await hit()).toMatchObject({ totalHits: 1 }), 10_000);
 });
 
-test("Hono refuses the requests over its limit, and counts them in the cluster", async () => {
+test("Hono refuses the requests over its limit, whatever their headers", async () => {
   const { app } = await load("hono.js");
   app.get("/", (context) => context.text("hello"));
+  const server = serve({ fetch: app.fetch, hostname: "127.0.0.1", port: 0, overrideGlobalObjects: false });
+  onTestFinished(() => server.close());
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${server.address().port}`;
 
   const responses = await Promise.all(
-    Array.from({ length: 102 }, () => app.request("/", { headers: { "x-api-key": "ada" } })),
+    Array.from({ length: 102 }, (_, index) => fetch(url, { headers: { "x-api-key": `${index}` } })),
   );
 
   expect(responses.filter(({ ok }) => !ok).map(({ status }) => status)).toEqual([429, 429]);
-  expect(await cache.get("rl:hono:ada")).toBe(102);
+  expect(await cache.get("rl:hono:127.0.0.1")).toBe(102);
 });
 
-test("Better Auth keeps a session until the user signs out or the cache is emptied", async () => {
-  const { api, options } = (await load("auth.js")).auth;
-  const body = { name: "Ada", email: "ada@example.com", password: "a long password" };
-  const signIn = async (how) => {
-    const { headers } = await how({ body, returnHeaders: true });
-    const request = { headers: new Headers({ cookie: headers.getSetCookie()[0].split(";")[0] }) };
-    expect(await api.getSession(request)).toMatchObject({ user: { name: "Ada" } });
-    return request;
-  };
-  const [first, second] = [await signIn(api.signUpEmail), await signIn(api.signInEmail)];
+test.runIf(hasPostgres)(
+  "Two Better Auth servers share users and sessions until a sign-out or an emptied cache",
+  async () => {
+    const postgres = await startPostgres();
+    onTestFinished(postgres.stop);
+    vi.stubEnv("DATABASE_URL", postgres.url);
+    onTestFinished(() => vi.unstubAllEnvs());
+    const { api, options } = (await load("auth.js")).auth;
+    await (await getMigrations(options)).runMigrations();
+    const other = (await load("auth.js?other")).auth;
+    onTestFinished(() => Promise.all([options.database.end(), other.options.database.end()]));
+    const body = { name: "Ada", email: "ada@example.com", password: "a long password" };
+    const signIn = async (how) => {
+      const { headers } = await how({ body, returnHeaders: true });
+      const request = { headers: new Headers({ cookie: headers.getSetCookie()[0].split(";")[0] }) };
+      expect(await api.getSession(request)).toMatchObject({ user: { name: "Ada" } });
+      return request;
+    };
+    const [first, second] = [await signIn(api.signUpEmail), await signIn(other.api.signInEmail)];
 
-  await api.signOut(first);
-  expect(await api.getSession(first)).toBeNull();
-  await cache.view("auth:").clear();
-  expect(await api.getSession(second)).toBeNull();
-  const { increment, getAndDelete } = options.secondaryStorage;
-  expect([await increment("n", 60), await getAndDelete("n"), await getAndDelete("n")]).toEqual([1, 1, null]);
+    await api.signOut(first);
+    expect(await api.getSession(first)).toBeNull();
+    await cache.view("auth:").clear();
+    expect(await api.getSession(second)).toBeNull();
+    const { increment, getAndDelete } = options.secondaryStorage;
+    expect([await increment("n", 60), await getAndDelete("n"), await getAndDelete("n")]).toEqual([
+      1,
+      1,
+      null,
+    ]);
+  },
+);
+
+/** Returns a function that sends a request to Better Auth, with a limit of 3 for each path, and gives its status. */
+function authOn(client) {
+  const { handler } = betterAuth({
+    baseURL: "http://localhost",
+    secondaryStorage: secondaryStorage(client),
+    emailAndPassword: { enabled: true, sendResetPassword: async () => {} },
+    rateLimit: { enabled: true, window: 600, max: 3 },
+  });
+  return async (path, body) => {
+    const post = body && {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(body),
+    };
+    return (await handler(new Request(`http://localhost/api/auth/${path}`, post))).status;
+  };
+}
+
+test("Better Auth answers a long path with 404, and a long reset token with 400", async () => {
+  const [send, long] = [authOn(cache), "a".repeat(1100)];
+
+  expect(await send(long)).toBe(404);
+  expect(await send("reset-password", { token: long, newPassword: "a long password" })).toBe(400);
+});
+
+test("Better Auth pins sessions, and nothing that an anonymous visitor creates", async () => {
+  const view = cache.view("pins:");
+  const send = authOn(view);
+  await send("sign-up/email", { name: "Ada", email: "ada@example.com", password: "a long password" });
+  await send("request-password-reset", { email: "ada@example.com" });
+
+  const kinds = new Set();
+  for await (const key of view.keys())
+    kinds.add(
+      `${/verification|sign-up|reset/.exec(key) ?? "session"} ${(await view.getEntry(key)).pinned ?? false}`,
+    );
+
+  expect(kinds).toEqual(new Set(["session true", "verification false", "sign-up false", "reset false"]));
+});
+
+test("Better Auth limits requests by itself, and accepts no DPoP proof, while the cache is down", async () => {
+  const down = await connect(await downUrl(), { lazy: true, timeout: 100 });
+  onTestFinished(() => down.close());
+  const send = authOn(down);
+
+  expect([await send("ok"), await send("ok"), await send("ok"), await send("ok")]).toEqual([
+    200, 200, 200, 429,
+  ]);
+  await expect(secondaryStorage(down).increment("dpop-proof:a", 60)).rejects.toThrow();
 });
 
 test("Drizzle repeats a query only after a write to its table, or an invalidation of its tag", async () => {

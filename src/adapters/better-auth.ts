@@ -1,0 +1,70 @@
+// Secondary storage for Better Auth: sessions, verification tokens and rate limit counters. Anonymous
+// visitors can create any number of tokens and counters, so those are not pinned, and cannot use up the
+// sessions' quota.
+
+import { LRUCache } from "lru-cache";
+import type { Cache } from "../index.ts";
+import { Counters } from "./internal/fixed-window-counters.ts";
+import { LibraryStore } from "./internal/key-value-store.ts";
+
+/** The rate limiter's keys are `ADDRESS|PATH`. */
+const RATE_LIMIT_SEPARATOR = "|";
+/** Total length of the keys that a process counts while the cache fails. The least recent are forgotten. */
+const LOCAL_CHARACTERS_MAX = 1_000_000;
+
+export interface SecondaryStorageOptions {
+  /** Key prefix. Each application that shares a cluster needs its own. @default "auth:" */
+  readonly prefix?: string | undefined;
+}
+
+/** The interface that Better Auth requires of its `secondaryStorage`. TTLs are in seconds. */
+export interface SecondaryStorage {
+  get(key: string): Promise<unknown>;
+  getAndDelete(key: string): Promise<unknown>;
+  set(key: string, value: string, ttl?: number): Promise<void>;
+  increment(key: string, ttl: number): Promise<number>;
+  delete(key: string): Promise<void>;
+}
+
+/**
+ * A `secondaryStorage` for Better Auth. Sessions are pinned, and bypass the near cache.
+ *
+ * @example
+ * ```ts
+ * const auth = betterAuth({ database, secondaryStorage: secondaryStorage(cache) });
+ * ```
+ */
+export function secondaryStorage(
+  cache: Cache,
+  { prefix = "auth:" }: SecondaryStorageOptions = {},
+): SecondaryStorage {
+  const evictable = cache.view(prefix, { pinned: false, near: false });
+  const store = new LibraryStore(evictable);
+  const sessions = new LibraryStore(cache, prefix, { pinned: true });
+  const counters = new Counters(evictable);
+  const local = new LRUCache<string, number>({ maxSize: LOCAL_CHARACTERS_MAX, noUpdateTTL: true });
+  return {
+    get: async (key) => (await store.get(key)) ?? null,
+    getAndDelete: async (key) => (await store.take(key)) ?? null,
+    set(key, value, ttl) {
+      const target = key.startsWith("verification:") ? store : sessions;
+      return target.set({ key, value, ttl: ttl ? ttl * 1000 : Number.POSITIVE_INFINITY });
+    },
+    async increment(key, ttl) {
+      const windowMs = Math.max(1, ttl * 1000);
+      try {
+        return (await counters.add(key, { by: 1, windowMs })).count;
+      } catch (error) {
+        // Other counters detect replayed tokens, which one process cannot do.
+        if (!key.includes(RATE_LIMIT_SEPARATOR)) throw error;
+        // Better Auth does not catch an error of its rate limiter, which ends the process under node:http.
+        const count = (local.get(key) ?? 0) + 1;
+        local.set(key, count, { ttl: windowMs, size: key.length });
+        return count;
+      }
+    },
+    async delete(key) {
+      await store.delete(key);
+    },
+  };
+}

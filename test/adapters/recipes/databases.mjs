@@ -1,0 +1,57 @@
+// Starts the database servers of Debian's packages postgresql and mariadb-server-core, each on a Unix socket in
+// a temporary folder.
+
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { chownSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+const VERSIONS = "/usr/lib/postgresql";
+const POSTGRES = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : [])
+  .map((version) => join(VERSIONS, version, "bin/postgres"))
+  .findLast(existsSync);
+const MARIADB = "/usr/sbin/mariadbd";
+/** PostgreSQL refuses to run as root. */
+const NOBODY = process.getuid() === 0 ? { uid: 65534, gid: 65534 } : undefined;
+
+export const hasPostgres = POSTGRES !== undefined;
+export const hasMariaDb = existsSync(MARIADB);
+
+export async function startPostgres() {
+  const host = mkdtempSync(join(tmpdir(), "ringhold-postgres-"));
+  if (NOBODY) chownSync(host, NOBODY.uid, NOBODY.gid);
+  const options = { ...NOBODY, cwd: host };
+  const settings = ["--username=postgres", "--auth=trust", "--encoding=UTF8", "--no-locale", "--no-sync"];
+  execFileSync(join(POSTGRES, "../initdb"), [...settings, host], options);
+  const stop = await serve(POSTGRES, ["-D", host, "-k", host, "-h", "", "-F"], options);
+  return { host, url: `postgres://postgres@/postgres?host=${host}`, stop };
+}
+
+export async function startMariaDb() {
+  const cwd = mkdtempSync(join(tmpdir(), "ringhold-mariadb-"));
+  mkdirSync(join(cwd, "shop"));
+  const socketPath = join(cwd, "socket");
+  const settings = ["--no-defaults", "--user=root", "--skip-networking", "--skip-grant-tables"];
+  const stop = await serve(MARIADB, [...settings, `--datadir=${cwd}`, `--socket=${socketPath}`], { cwd });
+  return { socketPath, stop };
+}
+
+/** Waits until the server is ready, and returns a function that stops it and removes its folder. */
+async function serve(program, args, options) {
+  const server = spawn(program, args, { ...options, stdio: ["ignore", "ignore", "pipe"] });
+  const closed = once(server, "close");
+  let log = "";
+  await new Promise((resolve, reject) => {
+    server.stderr.on("data", (text) => {
+      log += text;
+      if (/ready (for|to accept) connections/.test(log)) resolve();
+    });
+    closed.then(() => reject(new Error(log)), reject);
+  });
+  return async () => {
+    server.kill();
+    await closed;
+    rmSync(options.cwd, { recursive: true });
+  };
+}
