@@ -102,10 +102,13 @@ export class PrerenderedPages {
     this.#retryAt.set(key, nowMs() + RETRY_MS);
   }
 
-  /** Returns the page as expired if Next.js could answer a miss with 404, instead of rendering it. */
+  /**
+   * Works around Next.js versions that can answer 404 when the cache misses a prerendered page. Returns the
+   * build's copy marked as expired, which makes them render the page again.
+   */
   async getListed(key: string, context: object): Promise<Page | undefined> {
     const page = this.#build.isListed(key) ? await this.#build.page(key, context) : undefined;
-    // The versions that read a `cacheControl` from the build's files do render it.
+    // The versions that read a `cacheControl` from the build's files are not affected.
     const isAffected = page?.value?.kind === "APP_PAGE" && !("cacheControl" in page);
     return isAffected ? { ...page, lastModified: EXPIRED } : undefined;
   }
