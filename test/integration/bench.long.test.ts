@@ -12,6 +12,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { measureCrowd } from "../../bench/cluster/crowd.ts";
 import { measureFailover } from "../../src/benchmarks/failover.ts";
 import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
+import { commandFile } from "../../src/local/node-process.ts";
 
 const run = promisify(execFile);
 
@@ -31,6 +32,36 @@ test("bench/compare/versus.ts compares the contenders it is asked for, prints th
   const drawn = readFileSync(chart, "utf8");
   expect(drawn.match(/<rect /g)).toHaveLength(1);
   expect(drawn).toContain("get, 100 bytes, 64 outstanding");
+});
+
+test("bench/compare/production.ts prints a row for this checkout and a baseline, and credits its source", async () => {
+  const flags =
+    "--workloads 22 --share 0.1 --keys 200 --warmup 1 --seconds 1 --only ringhold,baseline --baseline .";
+
+  const { stdout } = await run(process.execPath, [
+    "--import",
+    "tsx",
+    "bench/compare/production.ts",
+    ...flags.split(" "),
+  ]);
+
+  expect(stdout).toMatch(/^22 +ringhold +324 +[1-9]/m);
+  expect(stdout).toMatch(/^22 +baseline +324 +[1-9]/m);
+  expect(stdout).toContain("Juncheng Yang, Yao Yue and Rashmi Vinayak");
+});
+
+test("ringhold plan --measure reports the CPU time of a read and a write, and ignores RINGHOLD_SECRET", async () => {
+  const env = { ...process.env, RINGHOLD_SECRET: "the secret of another cluster" };
+
+  const { stdout } = await run(
+    process.execPath,
+    [commandFile(), "plan", "--keys", "1k", "--measure", "--json"],
+    { env },
+  );
+
+  const { readMicros, writeMicros } = JSON.parse(stdout).costs;
+  expect(readMicros).toBeGreaterThan(0);
+  expect(writeMicros).toBeGreaterThan(0);
 });
 
 test("src/benchmarks/failover.ts kills a node and counts what callers noticed", async () => {

@@ -11,6 +11,7 @@ import { UsageError } from "../errors.ts";
 import { amount, integer, option, size, withOptions } from "../options.ts";
 import { collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import { printJson, printLine, printMessage, printResult } from "../output/output.ts";
+import { estimateCosts } from "../planning/call-costs.ts";
 import { type CallCosts, type Capacity, estimateFreeCapacity, planCapacity } from "../planning/capacity.ts";
 import { liveBytesOf } from "../planning/memory-shortfall.ts";
 import { untilInterrupted } from "../process/signals.ts";
@@ -28,8 +29,6 @@ interface PlanOptions extends ConnectionOptions {
 }
 
 const GIB = 1024 ** 3;
-/** Default CPU cost of a call in microseconds: a fixed part plus a part per KiB. Measured on AMD EPYC. */
-const COSTS = { readMicros: 15, writeMicros: 130, readMicrosPerKib: 1.5, writeMicrosPerKib: 2.7 } as const;
 
 export function planCommand(): Command {
   const command = new Command("plan").description("how many nodes a cache needs, and how large");
@@ -39,14 +38,17 @@ export function planCommand(): Command {
     option("--value <size>", "average size of a value", { parse: size, fallback: 400, fallbackText: "400b" }),
     option("--key <size>", "average size of a key", { parse: size, fallback: 32, fallbackText: "32b" }),
     option("--reads <count>", "peak reads per second", { parse: amount, fallback: 0 }),
-    option("--writes <count>", "peak writes per second", { parse: amount, fallback: 0 }),
+    option("--writes <count>", "peak sets, deletes and increments per second", {
+      parse: amount,
+      fallback: 0,
+    }),
     option("--survive <count>", "nodes that may fail at once, 0 to 3", { parse: integer(0, 3), fallback: 1 }),
     option("--memory <size>", "largest memory budget for one node", {
       parse: size,
       fallback: 16 * GIB,
       fallbackText: "16gb",
     }),
-    option("--measure", "measure the CPU cost of a call on this machine (takes 30 s)"),
+    option("--measure", "measure the CPU cost of a call on this machine, which must be idle (takes 40 s)"),
   ]).action((options: PlanOptions) => (options.running ? showRoom(options) : plan(options)));
 }
 
@@ -78,9 +80,11 @@ async function plan(options: PlanOptions): Promise<void> {
     );
   if (options.memory > MEMORY_BYTES_MAX)
     throw new UsageError(`--memory is at most ${formatBytes(MEMORY_BYTES_MAX)}: no node can store more`);
-  let costs = costsFor(options.value);
+  let costs = estimateCosts(options.value);
   if (options.measure) {
     const { measureCosts } = await import("../planning/measure-cpu-cost.ts");
+    // The fresh nodes would inherit the secret, and refuse the measuring clients.
+    delete process.env.RINGHOLD_SECRET;
     await untilInterrupted(async (signal) => {
       costs = await measureCosts(options.value, { signal, onProgress: printMessage });
     });
@@ -95,15 +99,6 @@ async function plan(options: PlanOptions): Promise<void> {
       "This needs more nodes than a ring can have: raise --memory, or use several clusters",
     );
   printResult(options, { ...capacity, costs }, ...linesOf(capacity, options, costs));
-}
-
-function costsFor(valueBytes: number): CallCosts {
-  const { readMicros, writeMicros, readMicrosPerKib, writeMicrosPerKib } = COSTS;
-  const kib = valueBytes / 1024;
-  return {
-    readMicros: readMicros + kib * readMicrosPerKib,
-    writeMicros: writeMicros + kib * writeMicrosPerKib,
-  };
 }
 
 const REASONS = {

@@ -1,44 +1,37 @@
-// Measures the CPU cost of a call on this machine: starts three nodes, saturates them with calls, and reads
-// their CPU time.
+// Measures the CPU cost of a call on this machine: starts three nodes, loads them as an application would,
+// from several client processes and with popular keys, and reads their CPU time.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CacheError } from "../../base/errors.ts";
-import { monotonicMs } from "../../io/clock.ts";
+import type { ClientTask } from "../../benchmarks/load/client-process.ts";
+import { fillKeys, measurePhases } from "../../benchmarks/load/fleet.ts";
+import { describeFailures } from "../../benchmarks/load/measurement.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { httpGet } from "../../local/node-http.ts";
 import type { CallCosts } from "./capacity.ts";
 
-const KEYS = 2_000;
-const CALLERS = 64;
-/** The warm-up and the measurement each end after this many calls or milliseconds, whichever is first. */
-const WARM_UP = { calls: 30_000, ms: 10_000 } as const;
-const MEASURED = { calls: 60_000, ms: 10_000 } as const;
-/** Error codes that overloaded nodes cause. */
-const BUSY: ReadonlySet<string> = new Set([
-  "ERR_OVERLOADED",
-  "ERR_TIMEOUT",
-  "ERR_NO_QUORUM",
-  "ERR_UNREACHABLE",
-]);
-/** Backoff after a call fails because the nodes are overloaded. */
-const PAUSE_MS = 250;
+/** Few callers make batches as small as an application's. A fixed rate would overload a slow machine. */
+const LOAD = { processes: 4, outstanding: 16, zipf: 1, warmupMs: 10_000, measureMs: 5_000 } as const;
+/** Large values get fewer keys, so that all fit in the nodes' default memory. */
+const KEYS_MAX = 2_000;
+const DATA_BYTES_MAX = 32 * 1024 ** 2;
 
 interface MeasureOptions {
   readonly signal: AbortSignal;
   readonly onProgress: (line: string) => void;
 }
 
-/** Returns the nodes' CPU time per read and per write. Takes half a minute. */
+/** Returns the nodes' CPU time per read and per write. Takes about 40 s. */
 export async function measureCosts(valueBytes: number, options: MeasureOptions): Promise<CallCosts> {
   const folder = await mkdtemp(join(tmpdir(), "ringhold-plan-"));
   const stateDirectory = join(folder, "state");
   // If the start fails, the folder is kept: the error names a log in it.
   const cluster = await LocalCluster.start({ stateDirectory, nodes: 3, basePort: 0, ...options });
   try {
-    return await measureOn(cluster, valueBytes, options);
+    // Ctrl-C also ends the client processes: report the interruption instead of their exit.
+    return await measureOn(cluster, valueBytes, options).finally(() => options.signal.throwIfAborted());
   } finally {
     await cluster.stop();
     await rm(folder, { recursive: true, force: true });
@@ -50,58 +43,31 @@ async function measureOn(
   valueBytes: number,
   { signal, onProgress }: MeasureOptions,
 ): Promise<CallCosts> {
-  const { connect } = await import("../../index.ts");
-  const cache = await connect(cluster.url(), { timeout: 10_000 });
-  try {
-    const value = "x".repeat(valueBytes);
-    onProgress("measuring writes, then reads");
-    const write = (index: number) => cache.set(`plan:${index % KEYS}`, value, "1h");
-    const writeMicros = await costOf(cluster, write, signal);
-    const read = (index: number) => cache.get(`plan:${index % KEYS}`);
-    return { writeMicros, readMicros: await costOf(cluster, read, signal) };
-  } finally {
-    await cache.close();
-  }
-}
-
-async function costOf(
-  cluster: LocalCluster,
-  call: (index: number) => Promise<unknown>,
-  signal: AbortSignal,
-): Promise<number> {
-  await callFor(WARM_UP, call, signal);
-  const before = await processorSeconds(cluster);
-  const calls = await callFor(MEASURED, call, signal);
-  return (1e6 * ((await processorSeconds(cluster)) - before)) / calls;
-}
-
-/** Makes calls until `limit` is reached, and returns how many succeeded. Retries after overload errors. */
-async function callFor(
-  limit: { readonly calls: number; readonly ms: number },
-  call: (index: number) => Promise<unknown>,
-  signal: AbortSignal,
-): Promise<number> {
-  const endMs = monotonicMs() + limit.ms;
-  let calls = 0;
-  const caller = async (): Promise<void> => {
-    while (calls < limit.calls && monotonicMs() < endMs) {
-      signal.throwIfAborted();
-      try {
-        await call(calls);
-        calls++;
-      } catch (error) {
-        if (!isBusy(error)) throw error;
-        await sleep(PAUSE_MS, signal);
-      }
-    }
+  const addresses = cluster.nodes().map(({ address }) => address);
+  const keys = Math.min(KEYS_MAX, Math.ceil(DATA_BYTES_MAX / valueBytes));
+  const taskOf = (operation: "get" | "set"): ClientTask => ({
+    target: { client: "ringhold", addresses, pids: [], ttlMs: 3_600_000 },
+    work: { ...LOAD, operation, keys, valueBytes },
+  });
+  onProgress("measuring reads, then writes");
+  await fillKeys(taskOf("set"));
+  return {
+    readMicros: await costOf(cluster, taskOf("get"), signal),
+    writeMicros: await costOf(cluster, taskOf("set"), signal),
   };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
-  if (calls === 0) throw new Error("This machine is too busy to measure anything: try again later");
-  return calls;
 }
 
-function isBusy(error: unknown): boolean {
-  return error instanceof CacheError && BUSY.has(error.code);
+async function costOf(cluster: LocalCluster, task: ClientTask, signal: AbortSignal): Promise<number> {
+  const { measured } = await measurePhases(
+    task,
+    { warmup: () => sleep(LOAD.warmupMs, signal), measured: () => sleep(LOAD.measureMs, signal) },
+    async () => 1e6 * (await processorSeconds(cluster)),
+  );
+  signal.throwIfAborted();
+  if (measured.operationsPerSecond > 0) return measured.serverCpuMicros;
+  throw new Error(
+    `This machine is too busy to measure anything (${describeFailures(measured.failures) || "no answer"}): try again later`,
+  );
 }
 
 /** Returns the total CPU time of all nodes since they started. */
