@@ -50,8 +50,8 @@ describe("FastPathHandler.take", () => {
   });
 
   test.each<[string, (trio: Trio) => void]>([
-    ["is out of touch with half of the ring", (trio) => Object.assign(trio, { hasLease: false })],
-    ["has members that do not know this way", (trio) => Object.assign(trio.a.change, { hasPaxos: false })],
+    ["has no membership lease", (trio) => Object.assign(trio, { hasLease: false })],
+    ["has members without Paxos", (trio) => Object.assign(trio.a.change, { hasPaxos: false })],
     ["does not know the time", (trio) => Object.assign(trio.a.change, { isTimeKnown: false })],
   ])("refuses a write while the node %s", (_, disturb) => {
     const trio = new Trio(hashes);

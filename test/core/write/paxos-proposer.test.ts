@@ -518,8 +518,8 @@ describe("a change that another coordinator applied before a ring change", () =>
   });
 
   test.each([
-    { what: "what the others hold", mustPrepare: true },
-    { what: "their acknowledgements", mustPrepare: false },
+    { what: "promises", mustPrepare: true },
+    { what: "acknowledgements", mustPrepare: false },
   ])("is not applied again when the ring changes while it waits for $what", ({ mustPrepare }) => {
     const { trio, key, change } = trioBefore();
     trio.lost.add("d").add("e");
