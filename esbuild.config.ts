@@ -62,7 +62,7 @@ const smallClient: Plugin = {
   name: "small-client",
   setup({ onResolve }) {
     onResolve({ filter: /^ws$/ }, ({ importer }) =>
-      basename(importer) === "link-dial.ts"
+      basename(importer) === "websocket-upgrade.ts"
         ? { path: join(dirname(fileURLToPath(import.meta.resolve("ws"))), "lib", "websocket.js") }
         : undefined,
     );

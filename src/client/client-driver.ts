@@ -66,7 +66,7 @@ export class ClientDriver {
     });
     const distanceOf = distancesFrom({ zone: options.zone, nodeAddress: options.ownNode?.address ?? "" });
     const core = new ClientCore(
-      { seeds: options.seeds, clientId: connections.clientId },
+      { seeds: options.seeds, clientId: connections.clientId, timing: { dialMsMax: connections.dialMsMax } },
       { hashes, prng: new Prng(randomInt(2 ** 32)), distanceOf },
       readNow(),
     );

@@ -1,21 +1,21 @@
 // Dials a link: DNS lookup, TCP, TLS, WebSocket upgrade and handshake under one timeout, with a shorter
 // timeout for the TCP connect. Each kind of failure has its own message.
 
-import dns from "node:dns";
-import { type connect, isIP, type LookupFunction, type Socket, type TcpNetConnectOpts } from "node:net";
-import WebSocket, { type ClientOptions } from "ws";
+import { isIP, type LookupFunction, type Socket } from "node:net";
+import type WebSocket from "ws";
 import { parseAddress } from "../base/address.ts";
 import { CacheError, type ErrorCode } from "../base/errors.ts";
 import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire/limits.ts";
 import { allowManyListeners } from "./abort-signals.ts";
 import { certificateFaultOf, describeCertificateError, FAULT_HEADER } from "./certificate-errors.ts";
-import type { DialOptions, Link, TlsOptions } from "./link.ts";
+import type { DialOptions, Link } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
-import { pemText } from "./pem.ts";
-import { clearTimeout, setImmediate, setTimeout } from "./real-timers.ts";
-import { connectPlain } from "./tcp-connect.ts";
+import { NOT_HTTP, type ResponseHead, sendGet } from "./raw-http.ts";
+import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from "./real-timers.ts";
+import { sharedLookup } from "./shared-lookup.ts";
 import { tlsChannelBinding } from "./tls-channel-binding.ts";
-import { WebSocketLink, webSocketLimits } from "./websocket-link.ts";
+import { WebSocketLink } from "./websocket-link.ts";
+import { clientWebSocket, WebSocketUpgrade } from "./websocket-upgrade.ts";
 
 /**
  * TCP connect timeout per IP address. The kernel resends a lost SYN only after a second. Giving up earlier
@@ -31,8 +31,13 @@ const NEXT_ADDRESS_MS = 250;
 /** The most IP addresses that one dial tries. If a name has more, each dial picks a random subset. */
 const ADDRESSES_MAX = 6;
 
-/** The `ws` library's options without TLS. The cast is safe: `ws` uses only this overload of `connect`. */
-const PLAIN = { createConnection: connectPlain as typeof connect };
+/**
+ * How much longer every dial may take on this system. Windows answers a refusal by resending its SYN for two
+ * seconds before it reports ECONNREFUSED, which is how nodes tell an ended process from a network fault.
+ */
+export function refusalDelayMs(): number {
+  return process.platform === "win32" ? 2_000 : 0;
+}
 
 /**
  * Opens a link (an authenticated WebSocket connection) to a node.
@@ -52,13 +57,14 @@ class Dial {
   readonly #options: DialOptions;
   readonly #limits: LinkLimits;
   readonly #handshake: DialerHandshake;
-  readonly #webSocket: WebSocket;
+  readonly #upgrade = new WebSocketUpgrade();
+  readonly #socket: Socket;
   readonly #settle: { readonly resolve: (link: Link) => void; readonly reject: (error: Error) => void };
   readonly #timer: NodeJS.Timeout;
   /** The TCP connect timeout of the IP address being tried. */
   #connectTimer: NodeJS.Timeout | undefined;
-  #socket: Socket | undefined;
-  #isConnected = false;
+  /** Set once the upgrade has succeeded. */
+  #webSocket: WebSocket | undefined;
   #isSettled = false;
 
   constructor(options: DialOptions, resolve: (link: Link) => void, reject: (error: Error) => void) {
@@ -66,69 +72,54 @@ class Dial {
     this.#settle = { resolve, reject };
     this.#limits = options.limits ?? resolveLinkLimits();
     this.#handshake = new DialerHandshake(options.identity, options.path, options);
-    const { address, ip, path, tls, timeoutMs, unref } = options;
-    const webSocketOptions: ClientOptions &
-      Pick<TcpNetConnectOpts, "lookup" | "autoSelectFamilyAttemptTimeout"> = {
-      ...webSocketLimits(this.#limits.frameBytesMax[path]),
-      followRedirects: false,
+    const { address, ip, path, tls, signal, unref } = options;
+    const request = {
+      ...{ address, tls, path: `/${path}`, headers: this.#upgrade.headers },
       lookup: ip === undefined ? lookUpSubset : fixedLookup(ip),
       autoSelectFamilyAttemptTimeout: NEXT_ADDRESS_MS,
-      // Use an all-zero WebSocket mask, which saves a copy and a pass over every frame at both ends. A random
-      // mask only protects proxies from browser scripts, and no browser speaks this protocol.
-      generateMask: (mask) => mask.fill(0),
-      finishRequest: (request) => {
-        request.on("socket", (socket) => {
-          this.#socket = socket;
-          if (unref === true) socket.unref();
-          this.#limitConnect(socket);
-        });
-        request.end();
-      },
-      ...(tls === undefined ? PLAIN : pemOptions(tls)),
     };
-    const scheme = tls === undefined ? "ws" : "wss";
-    this.#webSocket = new WebSocket(`${scheme}://${address}/${path}`, webSocketOptions);
-    this.#timer = setTimeout(() => this.#timeOut(), timeoutMs);
-    if (unref === true) this.#timer.unref();
-    this.#listen();
+    this.#socket = sendGet(request, (head) => this.#onResponse(head)).on("error", this.#onError);
+    this.#timer = setTimeout(() => this.#timeOut(), options.timeoutMs);
+    this.#limitConnect(this.#socket);
+    if (unref === true) for (const handle of [this.#socket, this.#timer]) handle.unref();
+    if (signal?.aborted === true) this.#abort();
+    else if (signal !== undefined)
+      allowManyListeners(signal).addEventListener("abort", this.#abort, { once: true });
   }
 
-  #listen(): void {
-    const webSocket = this.#webSocket;
-    const { signal } = this.#options;
-    if (signal !== undefined)
-      allowManyListeners(signal).addEventListener("abort", this.#abort, { once: true });
+  #onResponse(head: ResponseHead): void {
+    const { status, headers } = head;
+    // A node at its connection limit answers 503. A proxy whose node is down answers 502, 503 or 504.
+    const isUnavailable = status >= 502 && status <= 504;
+    if (this.#upgrade.isAcceptedBy(head)) this.#greet(head);
+    else if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(headers.get(FAULT_HEADER)));
+    else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
+    else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is not a Ringhold node`);
+  }
+
+  #greet({ rest }: ResponseHead): void {
+    const socket = this.#socket.off("error", this.#onError);
+    const webSocket = clientWebSocket(socket, this.#limits.frameBytesMax[this.#options.path]);
+    this.#webSocket = webSocket;
     webSocket.on("error", this.#onError);
     webSocket.on("close", this.#onClose);
     webSocket.on("message", this.#onMessage);
-    webSocket.on("open", () => {
-      this.#isConnected = true;
-      if (this.#socket !== undefined) this.#handshake.bind(tlsChannelBinding(this.#socket));
-      webSocket.send(this.#handshake.hello);
-    });
-    webSocket.on("unexpected-response", (_request, response) => {
-      const status = response.statusCode ?? 0;
-      // A node at its connection limit answers 503. A proxy whose node is down answers 502, 503 or 504.
-      const isUnavailable = status >= 502 && status <= 504;
-      if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(response.headers[FAULT_HEADER]));
-      else if (status === 101) this.#fail("ERR_PROTOCOL", NO_UPGRADES);
-      else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
-      else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is not a Ringhold node`);
-    });
-    // Handle an already aborted signal last, because `#abort` cleans up the fields that are set above.
-    if (signal?.aborted === true) this.#abort();
+    this.#handshake.bind(tlsChannelBinding(socket));
+    webSocket.send(this.#handshake.hello);
+    if (rest.length > 0) socket.emit("data", rest);
   }
 
   #limitConnect(socket: Socket): void {
+    const connectMs = CONNECT_MS_MAX + refusalDelayMs();
     const check = () => {
       if (socket.connecting)
-        this.#fail("ERR_UNREACHABLE", `the TCP connection was not accepted within ${CONNECT_MS_MAX} ms`);
+        this.#fail("ERR_UNREACHABLE", `the TCP connection was not accepted within ${connectMs} ms`);
     };
     const begin = () => {
       clearTimeout(this.#connectTimer);
       if (this.#isSettled) return;
       // On timeout, let pending I/O run first: the socket may have connected while the event loop stalled.
-      this.#connectTimer = setTimeout(() => setImmediate(check), CONNECT_MS_MAX);
+      this.#connectTimer = setTimeout(() => setImmediate(check), connectMs);
       if (this.#options.unref === true) this.#connectTimer.unref();
     };
     socket.on("connectionAttempt", begin);
@@ -139,14 +130,15 @@ class Dial {
   readonly #abort = (): void => this.#fail("ERR_CLOSED", "the connection attempt was aborted");
 
   #timeOut(): void {
-    const phase = this.#isConnected ? "it did not finish the handshake" : "it did not answer";
+    const isLookingUp = this.#socket.connecting && this.#connectTimer === undefined;
+    const silence = isLookingUp ? "the DNS lookup did not finish" : "it did not answer";
+    const phase = this.#webSocket === undefined ? silence : "it did not finish the handshake";
     this.#fail("ERR_UNREACHABLE", `${phase} within ${this.#options.timeoutMs} ms`);
   }
 
   readonly #onError = (error: Error): void => {
     const { code, problem } = classify(error);
-    const mayWantTls =
-      !this.#isConnected && this.#options.tls === undefined && systemCode(error) === "ECONNRESET";
+    const mayWantTls = this.#options.tls === undefined && systemCode(error) === "ECONNRESET";
     this.#fail(code, mayWantTls ? `${problem}: ${MAY_WANT_TLS}` : problem, error);
   };
 
@@ -164,13 +156,13 @@ class Dial {
       return;
     }
     const step = this.#handshake.receive(frame);
-    if (step.kind === "send") this.#webSocket.send(step.frame);
+    if (step.kind === "send") this.#webSocket?.send(step.frame);
     else if (step.kind === "refused") this.#fail(step.code, step.reason);
     else this.#succeed(step);
   };
 
   #succeed({ remote }: Extract<HandshakeStep, { kind: "done" }>): void {
-    if (this.#isSettled || this.#socket === undefined) return;
+    if (this.#isSettled || this.#webSocket === undefined) return;
     this.#finish();
     const webSocket = this.#webSocket;
     webSocket.off("error", this.#onError);
@@ -196,8 +188,8 @@ class Dial {
     const { address, path } = this.#options;
     const details = { address, path, reason: problem };
     const message = `Cannot open a /${path} link to ${address}: ${problem}`;
-    // The dial is already marked as finished, so the events that `terminate` causes are ignored.
-    this.#webSocket.terminate();
+    // The dial is already marked as finished, so the events that this causes are ignored.
+    this.#socket.destroy();
     this.#settle.reject(new CacheError(code, message, { details, cause }));
   }
 
@@ -211,7 +203,7 @@ class Dial {
 
 /** A DNS lookup that returns at most {@link ADDRESSES_MAX} addresses: a random subset if there are more. */
 const lookUpSubset: LookupFunction = (name, options, callback) => {
-  dns.lookup(name, options, (error, found, family) => {
+  sharedLookup(name, options, (error, found, family) => {
     if (!Array.isArray(found) || found.length <= ADDRESSES_MAX) {
       callback(error, found, family);
       return;
@@ -225,18 +217,18 @@ const lookUpSubset: LookupFunction = (name, options, callback) => {
 function fixedLookup(address: string): LookupFunction {
   const family = isIP(address);
   return (_host, options, callback) => {
-    if (options.all === true) callback(null, [{ address, family }]);
-    else callback(null, address, family);
+    // Not at once, because the dial does not listen to its socket yet.
+    queueMicrotask(() => callback(null, options.all === true ? [{ address, family }] : address, family));
   };
 }
 
-/** Maps an error of the socket, TLS, Node's HTTP parser or ws to an error code and a message. */
+/** Maps an error of the socket, TLS, HTTP or ws to an error code and a message. */
 function classify(error: Error): { readonly code: ErrorCode; readonly problem: string } {
   const system = systemCode(error);
   // OpenSSL's errors for a reply that is not TLS.
   if (/wrong version number|packet length too long/.test(error.message))
     return { code: "ERR_PROTOCOL", problem: `this side uses TLS, but the peer does not (${system})` };
-  if (system.startsWith("HPE_") || system === "EPROTO" || system === "ERR_SSL_WRONG_VERSION_NUMBER") {
+  if (system === NOT_HTTP || system === "EPROTO" || system === "ERR_SSL_WRONG_VERSION_NUMBER") {
     return { code: "ERR_PROTOCOL", problem: `it speaks another protocol (${system})` };
   }
   if (system.startsWith("WS_ERR_")) {
@@ -248,16 +240,9 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
   const certificateProblem = describeCertificateError(system);
   if (certificateProblem !== undefined)
     return { code: "ERR_UNAUTHORIZED", problem: `${certificateProblem} (${system})` };
-  if (system === "" && /Sec-WebSocket|Upgrade header|subprotocol/i.test(error.message)) {
-    return { code: "ERR_PROTOCOL", problem: `the peer is not a WebSocket server (${error.message})` };
-  }
   const words = SYSTEM_ERRORS[system] ?? "the connection failed";
   return { code: "ERR_UNREACHABLE", problem: `${words} (${system === "" ? error.message : system})` };
 }
-
-/** The error text for old versions of Bun, which treat a WebSocket upgrade as an ordinary HTTP response. */
-const NO_UPGRADES =
-  "this runtime's node:http cannot open a WebSocket: use Node.js, Deno, or Bun 1.5 or later";
 
 const MAY_WANT_TLS = "the node may require TLS";
 
@@ -277,13 +262,4 @@ function systemCode(error: Error): string {
   if ("code" in error && typeof error.code === "string") return error.code;
   const first: unknown = error instanceof AggregateError ? error.errors[0] : undefined;
   return first instanceof Error && "code" in first && typeof first.code === "string" ? first.code : "";
-}
-
-/** Normalises the PEM options and omits undefined ones, which ws would pass on to TLS as values. */
-function pemOptions({ cert, key, ca }: TlsOptions): Record<string, string> {
-  const defined: Record<string, string> = {};
-  for (const [name, value] of Object.entries({ cert, key, ca })) {
-    if (value !== undefined) defined[name] = pemText(value);
-  }
-  return defined;
 }

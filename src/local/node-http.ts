@@ -1,8 +1,10 @@
-// HTTP requests to a node's readiness, safety and status endpoints. Uses `node:http`, because loading `fetch`
-// costs a short-lived command more time than the request itself.
+// HTTP requests to a node's readiness, safety and status endpoints. Test clusters make them in processes
+// where `fetch` and `node:http` may be mocked.
 
-import { request as httpRequest, type IncomingMessage } from "node:http";
+import { validateHeaderValue } from "node:http";
 import type { NodeStatus } from "../core/status.ts";
+import { type ResponseHead, sendGet } from "../io/raw-http.ts";
+import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 
 export interface NodeHttpOptions {
   /** Timeout for the whole request, including the response body. @default 1000 */
@@ -30,28 +32,26 @@ export async function httpGet(
   path: string,
   options: NodeHttpOptions = {},
 ): Promise<NodeAnswer> {
-  const { hostname, port } = new URL(`http://${address}`);
-  const timeoutMs = options.timeoutMs ?? 1000;
-  const request = options.tls === undefined ? httpRequest : (await import("node:https")).request;
+  const { secret, user, tls, timeoutMs = 1000 } = options;
+  const login = secret === undefined ? {} : { authorization: authorization(secret, user) };
+  validateHeaderValue("authorization", login.authorization ?? "");
   return new Promise((resolve, reject) => {
-    const outgoing = request({
-      host: hostname.replace(/^\[|\]$/g, ""),
-      port: Number(port || 80),
-      path,
-      agent: false,
-      signal: AbortSignal.timeout(timeoutMs),
-      headers:
-        options.secret === undefined ? {} : { authorization: authorization(options.secret, options.user) },
-      ...options.tls,
+    const fail = (problem: string): void => void socket.destroy(new Error(problem));
+    const socket = sendGet({ address, path, tls, headers: { connection: "close", ...login } }, (head) => {
+      const chunks = [head.rest];
+      socket.on("data", (chunk: Buffer) => {
+        chunks.push(chunk);
+        if (socket.bytesRead > BODY_BYTES_MAX) fail(`the response is longer than ${BODY_BYTES_MAX} bytes`);
+      });
+      socket.on("end", () => {
+        const body = bodyOf(head, Buffer.concat(chunks));
+        if (body === undefined) fail("the response was cut short");
+        else resolve({ status: head.status, body: body.toString("utf8") });
+      });
     });
-    outgoing.on("error", (error) => {
-      const why = error.name === "AbortError" ? `no answer within ${timeoutMs} ms` : error.message;
-      reject(new Error(`${address}: ${why}`, { cause: error }));
-    });
-    outgoing.on("response", (incoming) => {
-      readBody(incoming).then((body) => resolve({ status: incoming.statusCode ?? 0, body }), reject);
-    });
-    outgoing.end();
+    const timer = setTimeout(() => fail(`no answer within ${timeoutMs} ms`), timeoutMs);
+    socket.on("close", () => clearTimeout(timer));
+    socket.on("error", (error) => reject(new Error(`${address}: ${error.message}`, { cause: error })));
   });
 }
 
@@ -71,20 +71,22 @@ export async function fetchNodeStatus(address: string, options: NodeHttpOptions 
   }
 }
 
-async function readBody(incoming: IncomingMessage): Promise<string> {
+/** The body in the bytes after the headers; `undefined` if it is incomplete. A proxy may send it in chunks. */
+function bodyOf({ headers }: ResponseHead, bytes: Buffer): Buffer | undefined {
+  if (!headers.has("transfer-encoding"))
+    return bytes.length < Number(headers.get("content-length") ?? 0) ? undefined : bytes;
   const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of incoming) {
-    bytes += (chunk as Buffer).length;
-    if (bytes > BODY_BYTES_MAX)
-      throw new Error(`The node's HTTP response is longer than ${BODY_BYTES_MAX} bytes`);
-    chunks.push(chunk as Buffer);
+  for (let offset = 0; ; ) {
+    const start = bytes.indexOf("\n", offset) + 1;
+    const size = Number.parseInt(bytes.toString("latin1", offset, start), 16);
+    if (!(size > 0)) return size === 0 ? Buffer.concat(chunks) : undefined;
+    chunks.push(bytes.subarray(start, start + size));
+    offset = start + size + 2;
   }
-  return Buffer.concat(chunks).toString("utf8");
 }
 
 function authorization(secret: string, user: string | undefined): string {
-  // Node.js encodes header values as Latin-1. Convert the secret so that its UTF-8 bytes are what is sent.
+  // Header values are sent as Latin-1. Convert the secret so that its UTF-8 bytes are what is sent.
   if (user === undefined) return `Bearer ${Buffer.from(secret, "utf8").toString("latin1")}`;
   return `Basic ${Buffer.from(`${user}:${secret}`, "utf8").toString("base64")}`;
 }

@@ -3,7 +3,7 @@
 // @module-tag posix
 
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { createServer, type Server } from "node:net";
+import { createServer, type Server, Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -23,6 +23,18 @@ async function stand(folder: string): Promise<Server | undefined> {
   server.close();
   return undefined;
 }
+
+test("connectToHost finds no host when a mock reports connections that have written nothing", async () => {
+  const write = vi.spyOn(Socket.prototype, "write");
+  vi.spyOn(Socket.prototype, "connect").mockImplementation(function (this: Socket) {
+    const refusal = Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
+    setImmediate(() => (write.mock.contexts.includes(this) ? this.destroy(refusal) : this.emit("connect")));
+    return Object.assign(this, { connecting: true });
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
+
+  expect(await connectToHost(newFolder())).toBeUndefined();
+});
 
 describe("maybeClaim", () => {
   test("elects one of many candidates each time the host ends, and removes the old claims", async () => {

@@ -317,14 +317,19 @@ describe("dialLink rejects", () => {
     await Promise.all(sockets.map((socket) => socket.destroyed || once(socket.resume(), "close")));
   });
 
-  test("a host that takes no connection, after half a second", async () => {
+  test.each([
+    [500, "linux"],
+    [2_500, "win32"],
+  ] as const)("a host that takes no connection, after %d ms on %s", async (ms, platform) => {
     const { address, stop } = await startFull();
+    const spy = vi.spyOn(process, "platform", "get").mockReturnValue(platform);
+    onTestFinished(() => spy.mockRestore());
 
     const error = await failureOf(dial(address));
 
     expect(error).toMatchObject({
       code: "ERR_UNREACHABLE",
-      message: expect.stringMatching("was not accepted within 500 ms"),
+      message: expect.stringMatching(`was not accepted within ${ms} ms`),
     });
     await stop();
   });

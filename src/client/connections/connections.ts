@@ -11,6 +11,7 @@ import type { ClientReply } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import type { SecretList } from "../../io/auth-proofs.ts";
 import { clientIdentity, type DialOptions, type Link, type LinkHandlers } from "../../io/link.ts";
+import { refusalDelayMs } from "../../io/link-dial.ts";
 import { queueMicrotask, sleep } from "../../io/real-timers.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
@@ -42,6 +43,7 @@ const CLIENT_ID_MAX = 2 ** 48 - 1;
 /** Opens, writes to and closes sockets for the client's state machine, with one connection per address. */
 export class Connections {
   readonly clientId = randomInt(1, CLIENT_ID_MAX);
+  readonly dialMsMax: number = CLIENT_TIMING.dialMsMax + refusalDelayMs();
   readonly #options: ResolvedClientOptions;
   readonly #dial: Dial;
   readonly #ports: ConnectionsPorts;
@@ -87,7 +89,7 @@ export class Connections {
       secret: secret.length === 0 ? undefined : secret,
       user,
       tls,
-      timeoutMs: CLIENT_TIMING.dialMsMax - DIAL_MARGIN_MS,
+      timeoutMs: this.dialMsMax - DIAL_MARGIN_MS,
       signal: connection.abort.signal,
       limits: resolveLinkLimits(this.#valueBytesMax),
       unref: isUnref,

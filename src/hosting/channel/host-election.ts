@@ -65,6 +65,8 @@ function connectToClaim(folder: string, claim: number): Promise<Socket | undefin
 /** Connects to a Unix socket or a named pipe; resolves to `undefined` if nothing listens there. */
 export async function maybeConnect(path: string): Promise<Socket | undefined> {
   const socket = connect({ path }).on("error", ignoreError);
+  // HTTP mocks that patch sockets report a connection without trying it, unless a write is waiting.
+  socket.write("");
   try {
     await once(socket, "connect");
     return socket;

@@ -1,8 +1,9 @@
 // DNS lookup of all addresses of a name, with a timeout and readable errors.
 
-import { type LookupAddress, lookup as systemLookup } from "node:dns";
+import type { LookupAddress } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { sharedLookup } from "../../io/shared-lookup.ts";
 
 const LOOKUP_MS_MAX = 2_000;
 /** A DNS name with more addresses than this is rejected. */
@@ -23,6 +24,8 @@ export function lookUp(host: string): Promise<readonly string[]> {
       } else if (found.length > NAME_ADDRESSES_MAX) fail(`it has more than ${NAME_ADDRESSES_MAX} addresses`);
       else resolve([...new Set(found.map(({ address }) => address))]);
     };
-    systemLookup(host, { all: true, verbatim: true }, onEnd);
+    sharedLookup(host, { all: true, verbatim: true }, (error, found) =>
+      onEnd(error, found as LookupAddress[]),
+    );
   });
 }

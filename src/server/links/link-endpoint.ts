@@ -14,7 +14,7 @@ import {
   NO_HANDLERS,
 } from "../../io/link.ts";
 import { LinkAcceptor, type Refusal } from "../../io/link-acceptor.ts";
-import { dialLink } from "../../io/link-dial.ts";
+import { dialLink, refusalDelayMs } from "../../io/link-dial.ts";
 import type { ReadBarrier } from "../../io/read-barrier.ts";
 import { reachedItself } from "../../wire/handshake.ts";
 import { type LinkLimits, resolveLinkLimits } from "../../wire/limits.ts";
@@ -111,7 +111,7 @@ export class LinkEndpoint {
       identity,
       secret: this.#credentials.secrets,
       tls: this.#credentials.tls,
-      timeoutMs: DIAL_TIMEOUT_MS,
+      timeoutMs: DIAL_TIMEOUT_MS + refusalDelayMs(),
       signal: this.#dials.signal,
       limits: this.#limits(),
       onLink: this.#whileValid(target.onLink),
