@@ -13,6 +13,7 @@ import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire
 import type { FindUser, SecretBytes, SecretList } from "./auth-proofs.ts";
 import { CERTIFICATE_FAULTS, FAULT_HEADER } from "./certificate-errors.ts";
 import { monotonicMs } from "./clock.ts";
+import { type ConnectionLimit, LIMIT_HEADER, OPERATOR_HEADER } from "./connection-limits.ts";
 import { hasTooManyHeaders, targetOf } from "./http-request.ts";
 import { ignoreError } from "./ignore-socket-error.ts";
 import type { Link, LinkHandlers, LocalIdentity } from "./link.ts";
@@ -51,6 +52,8 @@ export interface AcceptorOptions {
   readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
   /** Orders the input of clients after that of other nodes. @default none */
   readonly barrier?: ReadBarrier | undefined;
+  /** Returns the limit for which the connection from `host:port` is refused. @default none */
+  readonly maybeRefuse?: (remoteAddress: string, isClient: boolean) => ConnectionLimit | undefined;
   readonly onLink: (link: Link) => LinkHandlers;
   readonly onRefused?: ((refusal: Refusal) => void) | undefined;
 }
@@ -121,7 +124,11 @@ export class LinkAcceptor {
 
   #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
     const path = PATHS.get(targetOf(request).path);
-    if (hasTooManyHeaders(request)) {
+    const isClient = path === "client" && request.headers[OPERATOR_HEADER] === undefined;
+    const limit = this.#options.maybeRefuse?.(addressOf(socket), isClient);
+    if (limit !== undefined) {
+      refuseUpgrade(socket, `503 Service Unavailable\r\n${LIMIT_HEADER}: ${limit}`);
+    } else if (hasTooManyHeaders(request)) {
       refuseUpgrade(socket, "431 Request Header Fields Too Large");
     } else if (path === undefined) {
       refuseUpgrade(socket, "404 Not Found");

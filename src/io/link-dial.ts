@@ -8,6 +8,7 @@ import { CacheError, type ErrorCode } from "../base/errors.ts";
 import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire/limits.ts";
 import { allowManyListeners } from "./abort-signals.ts";
 import { certificateFaultOf, describeCertificateError, FAULT_HEADER } from "./certificate-errors.ts";
+import { CONNECTION_LIMITS, isConnectionLimit, LIMIT_HEADER, OPERATOR_HEADER } from "./connection-limits.ts";
 import type { DialOptions, Link } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
 import { NOT_HTTP, type ResponseHead, sendGet } from "./raw-http.ts";
@@ -74,7 +75,8 @@ class Dial {
     this.#handshake = new DialerHandshake(options.identity, options.path, options);
     const { address, ip, path, tls, signal, unref } = options;
     const request = {
-      ...{ address, tls, path: `/${path}`, headers: this.#upgrade.headers },
+      ...{ address, tls, path: `/${path}` },
+      headers: { ...this.#upgrade.headers, ...(options.isOperator ? { [OPERATOR_HEADER]: "1" } : {}) },
       lookup: ip === undefined ? lookUpSubset : fixedLookup(ip),
       autoSelectFamilyAttemptTimeout: NEXT_ADDRESS_MS,
     };
@@ -89,10 +91,12 @@ class Dial {
 
   #onResponse(head: ResponseHead): void {
     const { status, headers } = head;
-    // A node at its connection limit answers 503. A proxy whose node is down answers 502, 503 or 504.
+    const limit = headers.get(LIMIT_HEADER);
+    // A proxy whose node is down answers 502, 503 or 504.
     const isUnavailable = status >= 502 && status <= 504;
     if (this.#upgrade.isAcceptedBy(head)) this.#greet(head);
     else if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(headers.get(FAULT_HEADER)));
+    else if (isConnectionLimit(limit)) this.#fail("ERR_UNREACHABLE", CONNECTION_LIMITS[limit]);
     else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
     else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is not a Ringhold node`);
   }

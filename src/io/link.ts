@@ -149,6 +149,8 @@ export interface DialOptions {
   readonly limits?: LinkLimits | undefined;
   /** Lets the process exit while the dial or the link is open. @default false */
   readonly unref?: boolean | undefined;
+  /** Whether the link carries an operator's command, which a node full of clients accepts. @default false */
+  readonly isOperator?: boolean | undefined;
   /** Called once, before the promise resolves and before any message is delivered. */
   readonly onLink: (link: Link) => LinkHandlers;
 }

@@ -64,6 +64,7 @@ export async function sendCommand(
   const link = await dialLink({
     address,
     path: "client",
+    isOperator: true,
     identity: clientIdentity({ clientId: randomClientId() }),
     ...{ secret, user, tls, timeoutMs },
     onLink: () => ({

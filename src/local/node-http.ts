@@ -3,6 +3,7 @@
 
 import { validateHeaderValue } from "node:http";
 import type { NodeStatus } from "../core/status.ts";
+import { CONNECTION_LIMITS } from "../io/connection-limits.ts";
 import { type ResponseHead, sendGet } from "../io/raw-http.ts";
 import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 
@@ -63,6 +64,7 @@ export async function fetchNodeStatus(address: string, options: NodeHttpOptions 
   if (status === 401) {
     throw new Error(`${address}: requires the cluster's secret (--secret-file or RINGHOLD_SECRET)`);
   }
+  if (status === 429) throw new Error(`${address}: ${CONNECTION_LIMITS["back-off"]}`);
   if (status !== 200) throw new Error(`${address}: answered /status with HTTP ${status}`);
   try {
     return JSON.parse(body) as NodeStatus;
@@ -71,7 +73,7 @@ export async function fetchNodeStatus(address: string, options: NodeHttpOptions 
   }
 }
 
-/** The body in the bytes after the headers; `undefined` if it is incomplete. A proxy may send it in chunks. */
+/** The body in the bytes after the headers; `undefined` if incomplete. A proxy may send it in chunks. */
 function bodyOf({ headers }: ResponseHead, bytes: Buffer): Buffer | undefined {
   if (!headers.has("transfer-encoding"))
     return bytes.length < Number(headers.get("content-length") ?? 0) ? undefined : bytes;

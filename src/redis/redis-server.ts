@@ -28,6 +28,7 @@ import type { PollRequest } from "../core/messages/subscriptions.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
 import type { Input } from "../core/state-machine.ts";
 import type { NodeStatus } from "../core/status.ts";
+import { CONNECTION_LIMITS } from "../io/connection-limits.ts";
 import { ignoreError } from "../io/ignore-socket-error.ts";
 import type { Access } from "../io/link.ts";
 import { storedKeyOf } from "../io/long-redis-keys.ts";
@@ -321,10 +322,14 @@ export class RedisServerHandle {
   }
 
   #accept(socket: Socket): void {
-    if (this.#isDraining || this.#connections.size >= this.#options.connectionsMax) {
+    const limit = this.#options.gate.maybeRefuse(`${socket.remoteAddress}:${socket.remotePort}`, true);
+    if (this.#isDraining || limit !== undefined) {
       this.#counters.rejectedTotal++;
       socket.on("error", ignoreError);
-      socket.write("-ERR max number of clients reached\r\n");
+      // Client libraries match the wording of Redis.
+      socket.write(
+        `-ERR ${limit === "back-off" ? CONNECTION_LIMITS[limit] : "max number of clients reached"}\r\n`,
+      );
       endSocket(socket, REJECTED_MS_MAX);
       return;
     }

@@ -4,6 +4,7 @@
 import type { Server } from "node:net";
 import type { ErrorCode } from "../base/errors.ts";
 import type { MetricLabel } from "../core/requests/request-kinds.ts";
+import type { ConnectionLimit } from "../io/connection-limits.ts";
 import type { Access } from "../io/link.ts";
 
 export interface Credentials {
@@ -15,6 +16,8 @@ export interface Credentials {
 
 /** The node's connection limiter, to which the Redis server reports successful and failed logins. */
 export interface ConnectionGate {
+  /** Returns the limit for which the connection from `host:port` must be refused, if any. */
+  maybeRefuse(remoteAddress: string, isClient: boolean): ConnectionLimit | undefined;
   attach(server: Server, isOpen: boolean): void;
   markAuthenticated(remoteAddress: string): void;
   recordAuthFailure(remoteAddress: string): void;

@@ -464,8 +464,9 @@ export class NodeComponents {
   }
 
   #newRedisServer(setup: ShellSetup, store: () => Store | undefined): RedisServerHandle | undefined {
-    const { redis, options, credentials, hashes, logger } = setup;
+    const { redis, connectionsMax, credentials, hashes, logger } = setup;
     if (redis === undefined) return undefined;
+    const options = { ...setup.options, connectionsMax };
     return newRedisServer(redis, options, {
       ...{ credentials, hashes, logger, store },
       core: this.#core,

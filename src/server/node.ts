@@ -171,7 +171,8 @@ class NodeServer implements RunningServer {
     );
     // Load credentials before listening: a node with invalid credential files must never be reachable.
     const credentials = new Credentials(options, logger);
-    const connectionsMax = affordableConnections(options.connectionsMax);
+    const budget = affordableConnections(options.connectionsMax);
+    const { connectionsMax } = budget;
     if (connectionsMax < options.connectionsMax) {
       const facts = { connectionsMax, option: options.connectionsMax };
       logger.warn(facts, "connectionsMax is reduced because the open file limit is low: raise ulimit -n");
@@ -186,7 +187,7 @@ class NodeServer implements RunningServer {
         ? undefined
         : restored && (await (await import("./snapshots.ts")).Snapshots.open(data, restored, setup));
     try {
-      const prepared = { ...setup, credentials, connectionsMax, createCore, hosting, restored, snapshots };
+      const prepared = { ...setup, ...budget, credentials, createCore, hosting, restored, snapshots };
       return await NodeServer.#listen(prepared);
     } catch (error) {
       await snapshots?.finish(undefined);
@@ -196,9 +197,10 @@ class NodeServer implements RunningServer {
 
   /** Binds the ports, then builds the node with the bound address. Connections are queued in between. */
   static async #listen(prepared: Omit<ShellSetup, "address" | "redis">): Promise<NodeServer> {
-    const { options, credentials, connectionsMax } = prepared;
+    const { options, credentials, connectionsMax, reservedMax } = prepared;
     const redisModule = options.redis === undefined ? undefined : await import("../redis/redis-server.ts");
-    const http = createHttpServer({ tls: credentials.tls, connectionsMax });
+    // One more, so that the connection limiter can make room for it.
+    const http = createHttpServer({ tls: credentials.tls, connectionsMax: connectionsMax + reservedMax + 1 });
     const held = [holdConnections(http)];
     const { host } = advertisedAddress(options.listen, options.advertise);
     const bound = await listen(http, bindAddress(options.listen, host));
@@ -244,6 +246,7 @@ class NodeServer implements RunningServer {
     servePages(http, this.#pages(), {
       isSecured: setup.credentials.isSecured,
       accessOf: (name, secret) => setup.credentials.accessOf(name, secret),
+      maybeRefuseLogin: (remoteAddress) => this.#shell.gate.maybeRefuse(remoteAddress, false),
       onWrongSecret: (remoteAddress) => this.#shell.gate.recordAuthFailure(remoteAddress),
       onAuthenticated: (remoteAddress) => this.#shell.gate.markAuthenticated(remoteAddress),
     });

@@ -176,7 +176,7 @@ export interface NodeOptions {
    * @default 30000
    */
   readonly readyTimeout?: number | string | undefined;
-  /** Maximum open connections, including HTTP; further ones are dropped. 16 to 65,536. @default 10000 */
+  /** With this many connections open, further clients are refused. 16 to 65,536. @default 10000 */
   readonly connectionsMax?: number | undefined;
   /**
    * Maximum connections from one IP address (one /64 for IPv6), from 1 to `connectionsMax`.

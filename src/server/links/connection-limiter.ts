@@ -2,11 +2,14 @@
 // unauthenticated connections per address, the time to authenticate, and the rate of failed authentications.
 //
 // A connection is unauthenticated until it becomes a link, is admitted as a Redis client, or makes an
-// authorised HTTP request. A refusal costs only an accept and a close. Established connections are not
-// affected.
+// authorised HTTP request. Established connections are not affected by any limit.
+//
+// The reserve: probes, peers and operators must get through when clients have used up a limit, but only a
+// connection's first request tells them apart. So a connection over a limit waits in a small reserve, and its
+// server asks `maybeRefuse` before it checks any secret. A full reserve drops its oldest connection.
 //
 // A server's listeners see a connection only once it has sent data, so no parser, TLS state or timer is set
-// up for refused or silent ones. The limiter passes on one connection per event loop turn, so that a burst
+// up for dropped or silent ones. The limiter passes on one connection per event loop turn, so that a burst
 // does not block other clients. It also closes timed-out connections in small batches, because closing 500
 // sockets at once blocks the event loop for 40 ms.
 //
@@ -16,6 +19,7 @@
 // the guessing lasts, but those already connected stay connected.
 
 import type { Server, Socket } from "node:net";
+import type { ConnectionLimit } from "../../io/connection-limits.ts";
 import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { RoundRobinScheduler } from "../../io/round-robin-scheduler.ts";
@@ -39,12 +43,14 @@ const FAILURES_MAX = 100;
 const FAILURES_PER_SECOND = 20;
 
 /** Why a connection was dropped; `accept` means that the OS failed to accept it. */
-export type GateReason = "total" | "address" | "strangers" | "back-off" | "time" | "accept";
+export type GateReason = ConnectionLimit | "strangers" | "time" | "accept";
 
 export interface GateOptions {
   /** Maximum connections across all attached servers. */
   readonly connectionsMax: number;
   readonly connectionsPerAddressMax: number;
+  /** Further connections, for peers, probes and operators. */
+  readonly reservedMax: number;
   nowMs(): number;
   onRefused(reason: GateReason, address: string): void;
 }
@@ -70,6 +76,8 @@ export class ConnectionGate {
   readonly #sources = new Map<string, Source>();
   /** Unauthenticated connections, oldest first. Key: the server's number (in `attach` order), `host:port`. */
   readonly #unauthenticated = new Map<string, Unauthenticated>();
+  /** Those of them that are over a limit, oldest first. */
+  readonly #reserved = new Map<string, Unauthenticated & { readonly limit: ConnectionLimit }>();
   #servers = 0;
   /** Queues connections that have sent data, and passes one to the server per event loop turn. */
   readonly #turns = new RoundRobinScheduler();
@@ -116,6 +124,20 @@ export class ConnectionGate {
     for (let number = 0; number < this.#servers; number++) this.#forget(`${number} ${remoteAddress}`);
   }
 
+  /**
+   * Returns the limit for which the connection from `host:port` must be refused, and reports the refusal.
+   * Failed logins keep everyone from logging in. The other limits apply only to clients.
+   */
+  maybeRefuse(remoteAddress: string, isClient: boolean): ConnectionLimit | undefined {
+    for (let number = 0; number < this.#servers; number++) {
+      const reserved = this.#reserved.get(`${number} ${remoteAddress}`);
+      if (reserved === undefined || (!isClient && reserved.limit !== "back-off")) continue;
+      this.#options.onRefused(reserved.limit, reserved.address);
+      return reserved.limit;
+    }
+    return undefined;
+  }
+
   /** Records a failed authentication from `host:port`. */
   recordAuthFailure(remoteAddress: string): void {
     const source = this.#source(addressOf(remoteAddress));
@@ -145,18 +167,20 @@ export class ConnectionGate {
     const connection = this.#unauthenticated.get(key);
     if (connection === undefined) return;
     this.#unauthenticated.delete(key);
+    this.#reserved.delete(key);
     connection.source.unauthenticated--;
   }
 
-  /** Registers a new connection, or destroys it if it exceeds a limit. Returns whether it was admitted. */
+  /** Registers a new connection, or destroys it if there is no room. Returns whether it was admitted. */
   #admit(socket: Socket, server: number): boolean {
     const remote = `${socket.remoteAddress ?? "unknown"}:${socket.remotePort ?? 0}`;
     const address = addressOf(remote);
     const source = this.#source(address);
-    const reason = this.#refusalReason(source);
-    if (reason !== undefined) {
+    const limit =
+      source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX ? "strangers" : this.#exceededLimit(source);
+    if (limit === "strangers" || (limit !== undefined && !this.#makeRoomInReserve())) {
       socket.destroy();
-      this.#options.onRefused(reason, address);
+      this.#options.onRefused(limit, address);
       return false;
     }
     this.#open++;
@@ -165,7 +189,9 @@ export class ConnectionGate {
     const key = `${server} ${remote}`;
     // Drop any stale record of a closed connection from the same address and port.
     this.#forget(key);
-    this.#unauthenticated.set(key, { socket, source, address, sinceMs: this.#options.nowMs() });
+    const connection = { socket, source, address, sinceMs: this.#options.nowMs() };
+    this.#unauthenticated.set(key, connection);
+    if (limit !== undefined) this.#reserved.set(key, { ...connection, limit });
     this.#timer ??= this.#sweepIn(SWEEP_INTERVAL_MS);
     socket.once("close", () => {
       this.#open--;
@@ -175,15 +201,27 @@ export class ConnectionGate {
     return true;
   }
 
-  #refusalReason(source: Source): GateReason | undefined {
+  #exceededLimit(source: Source): ConnectionLimit | undefined {
     const { connectionsMax, connectionsPerAddressMax } = this.#options;
-    if (this.#open >= connectionsMax) return "total";
-    if (source.open >= connectionsPerAddressMax) return "address";
-    if (source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX) return "strangers";
     // Each failed login takes a token from the address's bucket. While the bucket is not full, the address
-    // may have only one unauthenticated connection per remaining token.
+    // may have only one unauthenticated connection per remaining token. This limit is the strictest.
     const tokens = this.#refill(source);
-    return tokens < FAILURES_MAX && source.unauthenticated + 1 > tokens ? "back-off" : undefined;
+    if (tokens < FAILURES_MAX && source.unauthenticated + 1 > tokens) return "back-off";
+    if (this.#open - this.#reserved.size >= connectionsMax) return "total";
+    return source.open >= connectionsPerAddressMax ? "address" : undefined;
+  }
+
+  /** Returns false if authenticated connections fill the reserve. */
+  #makeRoomInReserve(): boolean {
+    const { connectionsMax, reservedMax } = this.#options;
+    if (this.#reserved.size < reservedMax && this.#open < connectionsMax + reservedMax) return true;
+    const [oldest] = this.#reserved;
+    if (oldest === undefined) return false;
+    const [key, { socket, limit, address }] = oldest;
+    this.#forget(key);
+    socket.destroy();
+    this.#options.onRefused(limit, address);
+    return true;
   }
 
   /** Refills the token bucket and returns its level. */

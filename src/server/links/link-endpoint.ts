@@ -5,6 +5,7 @@
 import type { Server } from "node:http";
 import { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/clock.ts";
+import { CONNECTION_LIMITS, type ConnectionLimit, isConnectionLimit } from "../../io/connection-limits.ts";
 import {
   clientIdentity,
   type DialOptions,
@@ -17,20 +18,21 @@ import { LinkAcceptor, type Refusal } from "../../io/link-acceptor.ts";
 import { dialLink, refusalDelayMs } from "../../io/link-dial.ts";
 import type { ReadBarrier } from "../../io/read-barrier.ts";
 import { reachedItself } from "../../wire/handshake.ts";
-import { type LinkLimits, resolveLinkLimits } from "../../wire/limits.ts";
+import { resolveLinkLimits } from "../../wire/limits.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import type { ResolvedNodeOptions } from "../options.ts";
+import type { ConnectionBudget } from "../resources/file-descriptors.ts";
 import type { Credentials } from "../security/credentials.ts";
 import { ConnectionGate } from "./connection-limiter.ts";
 
 /** Timeout for DNS lookup, TCP, TLS and handshake together: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
+/** The log names each connection limit at most this often. */
+const WARNING_INTERVAL_MS = 60_000;
 
-export interface LinkEndpointSetup {
+export interface LinkEndpointSetup extends ConnectionBudget {
   readonly options: ResolvedNodeOptions;
   readonly credentials: Credentials;
-  /** The `connectionsMax` option, capped by the file descriptor limit. */
-  readonly connectionsMax: number;
   readonly logger: NodeLogger;
 }
 
@@ -58,6 +60,7 @@ export class LinkEndpoint {
   readonly #acceptor: LinkAcceptor;
   readonly #dials = new AbortController();
   readonly #refusals = new Map<string, number>();
+  readonly #warnedMs = new Map<ConnectionLimit, number>();
 
   constructor(setup: LinkEndpointSetup, ports: LinkEndpointPorts) {
     const { options } = setup;
@@ -65,21 +68,32 @@ export class LinkEndpoint {
     this.#credentials = setup.credentials;
     this.#logger = setup.logger;
     this.#ports = ports;
-    this.gate = new ConnectionGate({
+    const limits = {
       connectionsMax: setup.connectionsMax,
       // If the file descriptor limit reduces `connectionsMax`, reduce the per-address limit in proportion.
       connectionsPerAddressMax: Math.ceil(
         (options.connectionsPerAddressMax * setup.connectionsMax) / options.connectionsMax,
       ),
+    };
+    this.gate = new ConnectionGate({
+      ...limits,
+      reservedMax: setup.reservedMax,
       nowMs: () => readNow().monoMs,
-      onRefused: (reason) => this.#countRefusal(reason),
+      onRefused: (reason, address) => {
+        this.#countRefusal(reason);
+        if (isConnectionLimit(reason)) this.#warnOf(reason, { address, ...limits });
+      },
     });
     this.#acceptor = new LinkAcceptor({
       identity: () => this.#localIdentity(),
       secret: () => this.#credentials.secrets,
       findUser: this.#credentials.findUser,
       barrier: ports.barrier,
-      limits: this.#limits(),
+      limits: {
+        ...resolveLinkLimits(options.valueBytesMax),
+        connectionsMax: setup.connectionsMax + setup.reservedMax,
+      },
+      maybeRefuse: (remoteAddress, isClient) => this.gate.maybeRefuse(remoteAddress, isClient),
       // A reload may replace the certificates but never removes them, so `tls` stays defined.
       nodeAuthorities: options.tls === undefined ? undefined : () => this.#credentials.tls!.ca,
       onLink: this.#whileValid((link) => {
@@ -113,7 +127,7 @@ export class LinkEndpoint {
       tls: this.#credentials.tls,
       timeoutMs: DIAL_TIMEOUT_MS + refusalDelayMs(),
       signal: this.#dials.signal,
-      limits: this.#limits(),
+      limits: resolveLinkLimits(this.#options.valueBytesMax),
       onLink: this.#whileValid(target.onLink),
     });
   }
@@ -160,11 +174,6 @@ export class LinkEndpoint {
     };
   }
 
-  #limits(): LinkLimits {
-    const { valueBytesMax, connectionsMax } = this.#options;
-    return { ...resolveLinkLimits(valueBytesMax), connectionsMax };
-  }
-
   /** Wraps `onLink`, so that a new link is closed instead if its secret was revoked during the handshake. */
   #whileValid(onLink: (link: Link) => LinkHandlers): (link: Link) => LinkHandlers {
     return (link) => {
@@ -172,6 +181,13 @@ export class LinkEndpoint {
       link.terminate("its secret was revoked during the handshake");
       return NO_HANDLERS;
     };
+  }
+
+  #warnOf(limit: ConnectionLimit, fields: Readonly<Record<string, unknown>>): void {
+    const { monoMs } = readNow();
+    if (monoMs < (this.#warnedMs.get(limit) ?? Number.NEGATIVE_INFINITY) + WARNING_INTERVAL_MS) return;
+    this.#warnedMs.set(limit, monoMs);
+    this.#logger.warn(fields, CONNECTION_LIMITS[limit]);
   }
 
   #countRefusal(code: string): void {

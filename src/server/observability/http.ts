@@ -13,6 +13,7 @@ import {
 import { createServer as createTlsServer } from "node:https";
 import { mayUse } from "../../base/acl-grants.ts";
 import { isLoopbackHost, parseAddress } from "../../base/address.ts";
+import { CONNECTION_LIMITS, type ConnectionLimit } from "../../io/connection-limits.ts";
 import { hasTooManyHeaders, targetOf } from "../../io/http-request.ts";
 import { type Access, OPEN_ACCESS } from "../../io/link.ts";
 import { listenThroughTcpServer } from "../links/bun-listener.ts";
@@ -111,6 +112,8 @@ export interface HttpGuard {
   readonly isSecured: boolean;
   /** Authenticates a name and secret; `undefined` when they are wrong. */
   accessOf(name: string, secret: Uint8Array): Access | undefined;
+  /** Returns the limit that keeps the client at `host:port` from logging in, if any. */
+  maybeRefuseLogin?(remoteAddress: string): ConnectionLimit | undefined;
   /** Called when the client at `host:port` sent wrong credentials. */
   onWrongSecret?(remoteAddress: string): void;
   /** Called when the client at `host:port` has authenticated, or needs no authentication. */
@@ -123,11 +126,17 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
   server.on("request", (request: IncomingMessage, response: ServerResponse) => {
     // Ignore further pipelined requests on a connection that an earlier response is about to close.
     if (ending.has(request.socket)) return;
-    const access = guard.isSecured ? accessIn(request.headers.authorization, guard) : OPEN_ACCESS;
+    const { authorization } = request.headers;
+    const limit = authorization === undefined ? undefined : guard.maybeRefuseLogin?.(remoteOf(request));
+    // A secret that may be a guess is ignored. Probes need none.
+    const login = limit === undefined ? authorization : undefined;
+    const access = guard.isSecured ? accessIn(login, guard) : OPEN_ACCESS;
     if (access !== undefined) guard.onAuthenticated?.(remoteOf(request));
     // Count wrong credentials even on public endpoints, because the response shows whether they were right.
-    else if (request.headers.authorization !== undefined) guard.onWrongSecret?.(remoteOf(request));
-    const answer = answerTo(pages, guard, request, access);
+    else if (login !== undefined) guard.onWrongSecret?.(remoteOf(request));
+    let answer = answerTo(pages, guard, request, access);
+    if (limit !== undefined && "status" in answer && answer.status === 401)
+      answer = { status: 429, type: TEXT, body: `${CONNECTION_LIMITS[limit]}\n` };
     // Request bodies are never read, so a connection that sent one cannot carry another request.
     const isLast = access === undefined || hasBody(request);
     if (isLast) ending.add(request.socket);

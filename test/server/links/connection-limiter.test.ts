@@ -17,6 +17,7 @@ async function setUp(options: Partial<GateOptions> = {}, isOpen = false) {
   const gate = new ConnectionGate({
     connectionsMax: 100,
     connectionsPerAddressMax: 100,
+    reservedMax: 0,
     nowMs: () => clock.nowMs,
     onRefused: (reason) => refused.push(reason),
     ...options,
@@ -42,6 +43,17 @@ async function setUp(options: Partial<GateOptions> = {}, isOpen = false) {
 }
 
 describe("ConnectionGate", () => {
+  test("drops the oldest connection of a full reserve, unless it has authenticated", async () => {
+    const { gate, dial, remoteOf } = await setUp({ connectionsMax: 1, reservedMax: 1 });
+    const [client, silent] = [await dial(), await dial()];
+
+    const [peer] = await Promise.all([dial(), once(silent, "close")]);
+    gate.markAuthenticated(remoteOf(peer));
+    await once(await dial(), "close");
+
+    expect([client.destroyed, peer.destroyed, gate.count]).toEqual([false, false, 2]);
+  });
+
   test("drops connections beyond the total as they come, and takes others when some have gone", async () => {
     const { gate, refused, dial } = await setUp({ connectionsMax: 2 });
     const [first] = [await dial(), await dial()];
@@ -251,12 +263,12 @@ describe("addressOf", () => {
 
 describe("affordableConnections", () => {
   test.each([
-    ["Max open files            64                   64                   files\n", 16],
-    ["Max open files            1048576              1048576              files\n", 10_000],
-    ["Max open files            20                   20                   files\n", 1],
-    ["Max open files            unlimited            unlimited            files\n", 10_000],
-    ["", 10_000],
-  ])("given %j is %d", (limits, connections) => {
-    expect(affordableConnections(10_000, limits)).toBe(connections);
+    ["Max open files            64                   64                   files\n", 12, 4],
+    ["Max open files            1048576              1048576              files\n", 10_000, 128],
+    ["Max open files            20                   20                   files\n", 1, 0],
+    ["Max open files            unlimited            unlimited            files\n", 10_000, 128],
+    ["", 10_000, 128],
+  ])("given %j is %d and a reserve of %d", (limits, connectionsMax, reservedMax) => {
+    expect(affordableConnections(10_000, limits)).toEqual({ connectionsMax, reservedMax });
   });
 });
