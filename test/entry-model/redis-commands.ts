@@ -173,6 +173,8 @@ export const REDIS_COMMANDS: Readonly<Record<Kind, Commands>> = {
     ...ANY_KIND,
     "hset $key $name 2": putTwo,
     "hmset $key $name 2": putTwo,
+    "hsetex $key ex $s fields 1 $name 2": putTwo,
+    "hsetex $key fnx fields 1 $name 2": putTwoIfNew,
     "hsetnx $key $name 2": putTwoIfNew,
     "hincrby $key $name 2": addTwo,
     "hincrbyfloat $key $name 2": addTwo,

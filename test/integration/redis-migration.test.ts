@@ -31,6 +31,23 @@ test("a value that is too large gets an error in its turn, and fails its transac
     expect(await redis.reply()).toContain(reply);
 });
 
+test("HSETEX keeps each field's expiry when a hash arrives as Valkey 9 writes it", async () => {
+  const node = await start();
+  const redis = await dial(node);
+  const later = Date.now() + 3_600_000;
+
+  redis.write(`HSETEX h PXAT ${later} FIELDS 1 a x\r\nHSETEX h PXAT 1 FIELDS 1 b y\r\nHMSET h c z\r\n`);
+
+  for (const reply of [":1", ":1", "+OK"]) expect(await redis.reply()).toContain(reply);
+  expect(await node.cache().get("h")).toEqual({
+    type: "hash",
+    entries: [
+      ["a", "x", later],
+      ["c", "z"],
+    ],
+  });
+});
+
 test.runIf(HAS_REDIS).each(["no", "yes"])(
   "the recipe carries over all that fits, with appendonly %s",
   async (appendonly) => {

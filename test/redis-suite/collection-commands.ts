@@ -48,6 +48,8 @@ const FIELD_EXPIRY_TEMPLATES = `
 hexpireat <e> <at> <fields>|hexpireat <e> <at> <if> <fields>|hpexpireat <e> <atMs> <fields>|hexpire <e> 0 <fields>
 hpexpire <e> -1 <fields>|hpersist <e> <fields>|hexpiretime <e> <fields>|hpexpiretime <e> <fields>|httl <h> <fields>
 hpttl <h> <fields>|hset <e> a 1 b 2 <fv>*|hset <e> c 3 <fv>*|hincrby <e> <m> 1|hmget <e> a b c|hlen <e>|ttl <e>
+hsetex <e> pxat <atMs> fields 2 a 1 <m> 2|hsetex <e> keepttl fields 1 <m> 3|hsetex <e> fields 1 <m> 4
+hsetex <e> fnx exat <at> fields 2 b 5 <m> 6|hsetex <e> fxx fields 2 c 7 <m> 8|hsetex <e> fnx fxx fields 1 a 9
 `
   .trim()
   .split(/[|\n]/);
@@ -128,7 +130,7 @@ export interface Comparison {
 export async function compareCommands(comparison: Comparison, count: number): Promise<string[]> {
   const { ours, theirs, chance } = comparison;
   const differences: string[] = [];
-  const canExpireFields = (await send(theirs, [["httl", "absent", "fields", "1", "a"]])).startsWith("*");
+  const canExpireFields = (await send(theirs, ["hsetex absent fxx fields 1 a 1".split(" ")])).startsWith(":");
   const templates = canExpireFields ? [...TEMPLATES, ...FIELD_EXPIRY_TEMPLATES] : TEMPLATES;
   for (let sent = 0; sent < count && differences.length < 10; sent++) {
     const words = expand(chance.pick(templates)!, comparison);

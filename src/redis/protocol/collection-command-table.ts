@@ -22,6 +22,7 @@ hpttl|-5|readonly fast|1 1 1|RO access|nondeterministic_output|hash|7.4.0|Get th
 hrandfield|-2|readonly|1 1 1|RO access|nondeterministic_output|hash|6.2.0|Get one or multiple random fields from a hash
 hscan|-3|readonly|1 1 1|RO access|nondeterministic_output|hash|2.8.0|Incrementally iterate hash fields and associated values
 hset|-4|write denyoom fast|1 1 1|RW update||hash|2.0.0|Set the string value of a hash field
+hsetex|-6|write denyoom fast|1 1 1|RW update||hash|8.0.0|Set hash fields together with their expiry
 hsetnx|4|write denyoom fast|1 1 1|RW insert||hash|2.0.0|Set the value of a hash field, only if the field does not exist
 hstrlen|3|readonly fast|1 1 1|RO||hash|3.2.0|Get the length of the value of a hash field
 httl|-5|readonly fast|1 1 1|RO access|nondeterministic_output|hash|7.4.0|Get the seconds until hash fields expire
