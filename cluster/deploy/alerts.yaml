@@ -38,6 +38,5 @@ groups:
           summary: The node {{ $labels.instance }} cannot write snapshots; `ringhold doctor` says why.
       - alert: RingholdCertificateExpires
         expr: ringhold_certificate_expiring == 1
-        for: 5m
         annotations:
           summary: A certificate of {{ $labels.instance }} expires soon or has expired; its log names it.

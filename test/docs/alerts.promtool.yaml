@@ -39,7 +39,7 @@ tests:
     input_series:
       - { series: 'ringhold_certificate_expiring{instance="a"}', values: "0 1x10" }
     alert_rule_test:
-      - eval_time: 7m
+      - eval_time: 1m
         alertname: RingholdCertificateExpires
         exp_alerts:
           - exp_labels: { instance: a }

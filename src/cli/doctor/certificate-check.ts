@@ -2,7 +2,7 @@
 
 import type { Finding } from "./finding.ts";
 
-/** A node warns in the last 4 % of a lifetime. For a short one that leaves no time to act. */
+/** With less time left, the expiry is urgent, whether the node warns or not. */
 const LEFT_MS_MIN = 5 * 60_000;
 
 /** The first to expire of a node's certificate and its issuers. */

@@ -172,12 +172,14 @@ export class Credentials {
   #watchExpiry(): void {
     clearTimeout(this.#expiryTimer);
     if (this.#expiry === undefined) return;
-    const { subject, expiresAt, warnsAt } = this.#expiry;
-    const fields = { subject, expiresAt: new Date(expiresAt).toISOString() };
     const nowMs = readNow().wallMs;
-    if (nowMs > expiresAt) this.#logger.error(fields, "a certificate has expired: new connections fail");
+    const { expiresAt, warnsAt, warning = this.#expiry } = this.#expiry;
+    const named = nowMs >= expiresAt ? this.#expiry : warning;
+    const fields = { subject: named.subject, expiresAt: new Date(named.expiresAt).toISOString() };
+    if (nowMs >= expiresAt) this.#logger.error(fields, "a certificate has expired: new connections fail");
     else if (nowMs >= warnsAt) this.#logger.warn(fields, "a certificate expires soon: replace it");
-    const waitMs = nowMs < warnsAt ? Math.min(warnsAt - nowMs, EXPIRY_WARNING_MS) : EXPIRY_WARNING_MS;
+    const nextMs = [warnsAt, expiresAt].find((atMs) => atMs > nowMs) ?? Number.POSITIVE_INFINITY;
+    const waitMs = Math.min(nextMs - nowMs, EXPIRY_WARNING_MS);
     this.#expiryTimer = setTimeout(() => this.#watchExpiry(), waitMs).unref();
   }
 

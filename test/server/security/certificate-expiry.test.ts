@@ -26,9 +26,10 @@ function start(tls: Certificate) {
 
 // The authority itself is valid for 30 days.
 test.each([
-  { days: 10, age: 9.5, subjects: [] },
-  { days: 10, age: 9.7, subjects: ["CN=node"] },
-  { days: 90, age: 29, subjects: ["CN=ca"] },
+  { days: 10, age: 7, subjects: [] },
+  { days: 10, age: 7.6, subjects: ["CN=node"] },
+  { days: 1 / 24, age: 46 / 1_440, subjects: ["CN=node"] },
+  { days: 90, age: 23, subjects: ["CN=ca"] },
 ])(
   "Credentials warn of $subjects when a certificate for $days days is $age days old",
   ({ days, age, subjects }) => {
@@ -41,6 +42,17 @@ test.each([
     expect(logger.warn.mock.calls.map(([{ subject }]) => subject)).toEqual(subjects);
   },
 );
+
+test("Credentials warn of a CA when the node's short-lived certificate is fresh, but expires first", () => {
+  const authority = new Authority(folder);
+  const laterMs = Date.now() + 25 * DAY_MS;
+  vi.spyOn(Date, "now").mockReturnValue(laterMs);
+  vi.spyOn(clock, "readNow").mockReturnValue({ monoMs: 0, wallMs: laterMs });
+
+  const { logger } = start(authority.issue("node", { days: 1 }));
+
+  expect(logger.warn.mock.calls.map(([{ subject }]) => subject)).toEqual(["CN=ca"]);
+});
 
 test("reload keeps the certificate when an expired one replaces it, and ignores an unused expired CA", () => {
   const authority = new Authority(folder);
