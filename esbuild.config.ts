@@ -344,7 +344,8 @@ function buildTypes(): void {
   });
   const waiting = ENTRIES.map((path) => path.replace(/^src\/(.*)ts$/, "$1d.ts"));
   for (const file of waiting) {
-    const text = readFileSync(join(all, file), "utf8");
+    // A class with private members would be incompatible with itself in another copy of the package.
+    const text = readFileSync(join(all, file), "utf8").replaceAll(/^ *#private;\r?\n/gm, "");
     for (const [, path] of text.matchAll(RELATIVE_IMPORT)) {
       const target = join(dirname(file), `${path}.d.ts`);
       if (!waiting.includes(target)) waiting.push(target);

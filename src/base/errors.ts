@@ -1,7 +1,7 @@
-// The one error class of the public API. Callers match on `code`, never on the message or on `instanceof`:
-// two copies of the package in one process must not break error handling.
+// The one error class of the public API. Callers match on `code`, never on the message.
 
 import { redact } from "./redact.ts";
+import { shareAcrossCopies } from "./shared-class.ts";
 
 /** Every code a {@link CacheError} can carry. `docs/sdk.md` says when each occurs and what to do. */
 export const ERROR_CODES = [
@@ -57,6 +57,7 @@ export class CacheError extends Error {
     this.applied = options.applied;
   }
 }
+shareAcrossCopies(CacheError, "CacheError");
 
 /**
  * Creates a {@link CacheError} without a stack trace, for cases where thousands of calls fail at once.

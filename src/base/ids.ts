@@ -1,17 +1,14 @@
 // Branded types, so that the compiler tells member ids, slots and ring ids from plain strings and numbers.
-
-declare const memberIdBrand: unique symbol;
-declare const slotBrand: unique symbol;
-declare const ringIdBrand: unique symbol;
+// The brands are not unique symbols, which would differ between two copies of the package.
 
 /** A node's name: 1 to 64 characters of `[A-Za-z0-9._-]`. Survives restarts and address changes. */
-export type MemberId = string & { readonly [memberIdBrand]: true };
+export type MemberId = string & { readonly __brand: "MemberId" };
 
 /** A hash slot: one of the groups into which keys are hashed, numbered 0 to {@link SLOT_COUNT} - 1. */
-export type Slot = number & { readonly [slotBrand]: true };
+export type Slot = number & { readonly __brand: "Slot" };
 
 /** A hash (16 hex digits) of a ring's members and settings. Rings with equal IDs assign slots alike. */
-export type RingId = string & { readonly [ringIdBrand]: true };
+export type RingId = string & { readonly __brand: "RingId" };
 
 /** The number of hash slots, as in Redis Cluster, so that Redis clients compute the same slot for a key. */
 export const SLOT_COUNT = 16_384;

@@ -29,6 +29,10 @@ beforeAll(async () => {
   writeFileSync(join(folder, "package.json"), "{}");
   const flags = ["--prefer-offline", "--no-audit", "--no-fund"];
   await run("npm", ["install", ...flags, tarball], { cwd: folder });
+  // A second copy. TypeScript would merge it with the first if both had one version.
+  cpSync(join(folder, "node_modules", "ringhold"), join(folder, "node_modules", "other"), { recursive: true });
+  const manifest = readFileSync(join(ROOT, "package.json"), "utf8");
+  file("node_modules/other/package.json", manifest.replace(version, "99.0.0"));
 });
 afterAll(() => {
   for (const path of [folder, elsewhere]) rmSync(path, { recursive: true });
@@ -124,6 +128,21 @@ describe("The installed package", () => {
       console.log(Object.keys(require.cache).some((path) => /node_modules.(pino|commander)/.test(path)));`;
 
     expect(await output(process.execPath, file("same.cjs", compare))).toBe("false\ntrue");
+  });
+
+  test("accepts the errors, collections and loaded() of another copy", async () => {
+    const mix = `${IMPORT}import * as other from "other";
+      const node = await startNode({ listen: "127.0.0.1:0", memory: "16mb" });
+      const [cache, second] = await Promise.all([connect, other.connect].map((open) => open(node.url, { timeout: 20000 })));
+      const value = await cache.getOrSet("key", () => other.loaded("value", { ttl: "1h" }));
+      await cache.hash("hash").set("field", 7);
+      await second.set("copy", await cache.get("hash"));
+      const error = await second.get(1).catch((error) => error);
+      console.log(value, (await cache.getEntry("key")).expiresAt > 0, await cache.hash("copy").get("field"));
+      console.log(error instanceof CacheError, error instanceof class extends CacheError {}, new Error() instanceof CacheError);
+      await Promise.all([cache.close(), second.close(), node.stop()]);`;
+
+    expect(await output(process.execPath, file("mix.mjs", mix))).toBe("value true 7\ntrue false false");
   });
 
   test("gives import and require the same classes in a bundle", async () => {
@@ -240,6 +259,7 @@ export async function use(node: EmbeddedNode): Promise<string | undefined> {
   return cache.get<string>("greeting");
 }
 export { startNode };
+export const ofOtherCopy: Pick<typeof import("other"), "connect" | "startNode"> = { connect, startNode };
 `;
 
   test.each([

@@ -1,6 +1,7 @@
 // The options for loading and tagging values, and their validation.
 
 import { CacheError } from "../../base/errors.ts";
+import { shareAcrossCopies } from "../../base/shared-class.ts";
 import { parseDurationMs } from "../../base/units.ts";
 import { TAG_BYTES_MAX, TAGS_MAX } from "../../core/shared/entry-metadata.ts";
 import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
@@ -115,6 +116,7 @@ class Loaded {
     this.options = options;
   }
 }
+shareAcrossCopies(Loaded, "Loaded");
 
 /**
  * Wraps the result of `load` with storage options that are known only after loading. Omitted options come

@@ -2,6 +2,7 @@
 // holds a collection, and `set` accepts one. So code that copies or exports keys needs no special case.
 
 import { CacheError } from "../../base/errors.ts";
+import { shareAcrossCopies } from "../../base/shared-class.ts";
 import { Collection } from "../../core/collections/collection.ts";
 import {
   COLLECTION_MEMBERS_MAX,
@@ -36,6 +37,7 @@ export class CollectionValue {
     this.entries = entries;
   }
 }
+shareAcrossCopies(CollectionValue, "CollectionValue");
 
 /** Decodes a stored collection. @throws {CacheError} ERR_PROTOCOL for invalid bytes */
 export function openCollection(value: Uint8Array): Collection {
