@@ -23,7 +23,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { isBuiltin } from "node:module";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, parse } from "node:path";
 import { fileURLToPath } from "node:url";
 import { compileFunction } from "node:vm";
 import { brotliCompressSync, constants } from "node:zlib";
@@ -128,7 +128,33 @@ const split = {
   format: "esm",
   splitting: true,
   chunkNames: "parts/[name]-[hash]",
+  write: false,
 } satisfies BuildOptions;
+
+/**
+ * Returns a function that replaces the hashed names of parts in a text. Users see these names in stack traces,
+ * so each part is named after its largest source file.
+ */
+function partRenamer({ outputs }: Metafile): (text: string) => string {
+  const names = new Map<string, string>();
+  const parts = Object.entries(outputs).filter(([path]) => basename(dirname(path)) === "parts");
+  for (const [path, { inputs, entryPoint = "helpers" }] of parts.sort(([, a], [, b]) => b.bytes - a.bytes)) {
+    const [largest = entryPoint] = Object.keys(inputs)
+      .filter((input) => input.startsWith("src/"))
+      .sort((a, b) => inputs[b]!.bytesInOutput - inputs[a]!.bytesInOutput);
+    const stem = largest.replaceAll(/^src\/|\.ts$/g, "").replaceAll("/", "-");
+    let name = stem;
+    for (let count = 2; [...names.values()].includes(name); count++) name = `${stem}-${count}`;
+    names.set(parse(path).name, name);
+  }
+  const hashed = new RegExp([...names.keys()].join("|"), "g");
+  return (text) => text.replaceAll(hashed, (name) => names.get(name)!);
+}
+
+function writeOutput(path: string, text: string): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, text);
+}
 
 const COMMAND_MAIN = "src/cli/main.ts";
 const SUPERVISOR_MAIN = "src/testing/supervisor-main.ts";
@@ -206,12 +232,11 @@ async function buildForNode(page: Page): Promise<void> {
     }),
   ]);
   refuseLiveBindings(library.metafile);
-  for (const { path, text } of [...library.outputFiles, ...thread.outputFiles]) {
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, toCommonJs(text));
-  }
+  const rename = partRenamer(library.metafile);
+  for (const { path, text } of [...library.outputFiles, ...thread.outputFiles])
+    writeOutput(rename(path), toCommonJs(rename(text)));
   copyFileSync(fileURLToPath(import.meta.resolve(LUA_BINARY)), join(OUT, "parts", "lua.wasm"));
-  writeFileSync(join(OUT, "parts", "local-cache.cjs"), hostLoader(library.metafile));
+  writeFileSync(join(OUT, "parts", "local-cache.cjs"), rename(hostLoader(library.metafile)));
   writeFileSync(join(OUT, "cli", "main.js"), COMMAND_LOADER, { mode: 0o755 });
   for (const [path, { entryPoint = "", exports }] of Object.entries(library.metafile.outputs)) {
     if (!ENTRIES.includes(entryPoint)) continue;
@@ -311,6 +336,8 @@ export const hostProgram = () => brotliDecompressSync(Buffer.from("${packedHost}
       pageInPlace(page),
     ],
   });
+  const rename = partRenamer(library.metafile);
+  for (const { path, text } of library.outputFiles) writeOutput(rename(path), rename(text));
   return { ...library.metafile.inputs, ...thread.metafile.inputs, ...host.metafile.inputs };
 }
 
@@ -350,8 +377,7 @@ function buildTypes(): void {
       const target = join(dirname(file), `${path}.d.ts`);
       if (!waiting.includes(target)) waiting.push(target);
     }
-    mkdirSync(dirname(join(OUT, file)), { recursive: true });
-    writeFileSync(join(OUT, file), text.replaceAll(RELATIVE_IMPORT, '"$1.js"'));
+    writeOutput(join(OUT, file), text.replaceAll(RELATIVE_IMPORT, '"$1.js"'));
     writeFileSync(join(OUT, file.replace(/ts$/, "cts")), text.replaceAll(RELATIVE_IMPORT, '"$1.cjs"'));
   }
   rmSync(all, { recursive: true });

@@ -30,7 +30,9 @@ beforeAll(async () => {
   const flags = ["--prefer-offline", "--no-audit", "--no-fund"];
   await run("npm", ["install", ...flags, tarball], { cwd: folder });
   // A second copy. TypeScript would merge it with the first if both had one version.
-  cpSync(join(folder, "node_modules", "ringhold"), join(folder, "node_modules", "other"), { recursive: true });
+  cpSync(join(folder, "node_modules", "ringhold"), join(folder, "node_modules", "other"), {
+    recursive: true,
+  });
   const manifest = readFileSync(join(ROOT, "package.json"), "utf8");
   file("node_modules/other/package.json", manifest.replace(version, "99.0.0"));
 });
@@ -117,6 +119,13 @@ describe("The installed package", () => {
 
     expect(listed.match(/ (ws|pino|commander)@/g)).toHaveLength(3);
     expect(new Set(builds.map((path) => path.split("/")[1]))).toEqual(new Set(["self-contained"]));
+  });
+
+  test("names its files in a stack trace after their sources, without a hash", async () => {
+    const fail = `${IMPORT}await connect("a:1", { timeout: -1 }).catch(({ stack }) => console.log(stack));`;
+
+    expect(await output(process.execPath, file("stack.mjs", fail))).toMatch(/parts\/client-[a-z-]+\.cjs/);
+    expect(packed.filter((path) => /-[A-Z\d]{8}\./.test(path))).toEqual([]);
   });
 
   test("installs no @types package, which TypeScript 5 would compile with the application", () => {
