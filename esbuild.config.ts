@@ -200,13 +200,19 @@ import { createRequire } from "node:module";
 export const luaProgram = () => readFileSync(createRequire(import.meta.url).resolve("./lua.wasm"));`,
 );
 
-/** Replaces the module that supplies a program's source with one that loads the program from `parts`. */
+/**
+ * Replaces the module that supplies a program's source with one that loads the program from `parts`. Under
+ * Yarn's Plug'n'Play, a process without the application's NODE_OPTIONS first needs Yarn's loader.
+ */
 function programFile(filter: RegExp, { name, file }: { name: string; file: string }): Plugin {
   return replacing(
     filter,
     `import { createRequire } from "node:module";
+const load = (path) => "require(" + JSON.stringify(path) + ")";
+const locate = (id) => createRequire(import.meta.url).resolve(id);
 export const ${name} = () =>
-  "require(" + JSON.stringify(createRequire(import.meta.url).resolve("./${file}")) + ")";`,
+  (process.versions.pnp ? "process.versions.pnp || " + load(locate("pnpapi")) + ".setup();" : "") +
+  load(createRequire(import.meta.url).resolve("./${file}"));`,
   );
 }
 
