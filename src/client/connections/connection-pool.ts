@@ -35,8 +35,6 @@ export interface LinkObserver {
 const FAILURES_MAX = 16;
 /** The reason given for an address whose first dial has not ended. */
 export const NO_ANSWER_YET = "not answered yet";
-/** The most seeds that are dialled; further seeds are ignored. */
-const SEEDS_MAX = 64;
 /**
  * If the first heartbeat reply on a connection takes longer than this, the client sends a second heartbeat
  * before any call. The client estimates the node's clock from the reply. A slow reply gives a poor estimate,
@@ -67,7 +65,7 @@ export class ConnectionPool {
   #outageSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(seeds: readonly string[], timing: ClientTiming, prng: Prng, observer: LinkObserver) {
-    this.#seeds = seeds.slice(0, SEEDS_MAX).map(interned);
+    this.#seeds = seeds.map(interned);
     this.#timing = timing;
     this.#prng = prng;
     this.#observer = observer;

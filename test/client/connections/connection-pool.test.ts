@@ -1,4 +1,9 @@
 import { describe, expect, test } from "vitest";
+import { SEEDS_MAX } from "../../../src/base/address.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { ConnectionPool } from "../../../src/client/connections/connection-pool.ts";
+import { CLIENT_TIMING } from "../../../src/client/requests/timeouts-and-limits.ts";
+import type { ClientEffect } from "../../../src/client/state-machine-types.ts";
 import { Harness, usualAnswer } from "../core-harness.ts";
 
 const KEYS = Array.from({ length: 2_000 }, (_, index) => `key ${index}`);
@@ -21,6 +26,16 @@ function readAll(harness: Harness, keys = KEYS): number {
   }
   return direct;
 }
+
+test("ConnectionPool dials every seed when the URL has as many as it may", () => {
+  const seeds = Array.from({ length: SEEDS_MAX }, (_, index) => `seed-${index}:7400`);
+  const pool = new ConnectionPool(seeds, CLIENT_TIMING, new Prng(1), { linkUp() {}, linkDown() {} });
+  const effects: ClientEffect[] = [];
+
+  pool.tick({ monoMs: 0, wallMs: 0 }, effects);
+
+  expect(effects).toEqual(seeds.map((address) => ({ kind: "dial", address })));
+});
 
 describe("ConnectionPool in a small cluster", () => {
   test("sends a heartbeat every two seconds when idle, and four a second again after a call", () => {
