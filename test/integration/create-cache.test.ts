@@ -114,6 +114,7 @@ describe("The local cache", () => {
 
     await first.run('cache.set("key", 1)');
     expect([await second.run('cache.get("key")'), app.hosts()]).toEqual([1, []]);
+    expect(first.output).toContain("no background node (spawn ENOTDIR)");
     await first.run("cache.close(), process.stdin.unref()");
     expect(await first.ended).not.toBeTypeOf("string");
     expect(await second.run('cache.increment("key")')).toBe(1);

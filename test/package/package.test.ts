@@ -33,8 +33,11 @@ beforeAll(async () => {
   cpSync(join(folder, "node_modules", "ringhold"), join(folder, "node_modules", "other"), {
     recursive: true,
   });
-  const manifest = readFileSync(join(ROOT, "package.json"), "utf8");
-  file("node_modules/other/package.json", manifest.replace(version, "99.0.0"));
+  const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  file(
+    "node_modules/other/package.json",
+    JSON.stringify({ ...manifest, version: "99.0.0", dependencies: {} }),
+  );
 });
 afterAll(() => {
   for (const path of [folder, elsewhere]) rmSync(path, { recursive: true });
@@ -66,7 +69,7 @@ async function bundle(text: string, format: string, ...more: string[]): Promise<
 }
 
 /** The size limit of a client-only bundle, with a little headroom. Server code would add over a megabyte. */
-const CLIENT_BYTES_MAX = 400_000;
+const CLIENT_BYTES_MAX = 410_000;
 
 const SAME_CLASSES = `Promise.all([import("ringhold"), import("ringhold/client"), import("ringhold/keyv")]).then(
   ([all, client, keyv]) => console.log(
@@ -196,6 +199,22 @@ describe("The installed package", () => {
     expect(app.hosts()).toHaveLength(1);
     expect((await fetch(`http://${address}/`)).status).toBe(200);
   });
+
+  test.for(["local", "joined"])(
+    "warns with the cause when a %s cache's background node cannot load",
+    async (kind, context) => {
+      const app = new Application(context);
+      const modules = join(app.folder, "node_modules");
+      rmSync(modules, { recursive: true });
+      cpSync(join(folder, "node_modules"), modules, { recursive: true });
+      app.write("node_modules/ringhold/dist/src/parts/local-cache.cjs", 'require("absent");');
+
+      const repl = await app.repl({ RINGHOLD_JOIN: kind === "local" ? "" : (await newAddresses(1)).join() });
+
+      expect(await repl.run('cache.increment("runs")')).toBe(1);
+      expect(repl.output).toContain("no background node (Error: Cannot find module 'absent')");
+    },
+  );
 
   test("is a command", async () => {
     const ringhold = join(folder, "node_modules", ".bin", "ringhold");

@@ -23,6 +23,7 @@ import { applicationOf, isTestRun } from "../channel/application-identity.ts";
 import { absolutePath } from "../channel/canonical-path.ts";
 import { credentialsOf } from "../channel/host-keys.ts";
 import { ApplicationLog } from "../user/application-log.ts";
+import { warnOfFallback } from "../user/background-process.ts";
 import { HostAttachment } from "../user/host-attachment.ts";
 import type { NoHost } from "../user/host-session.ts";
 import { stopOnSignals } from "../user/stop-on-signals.ts";
@@ -36,6 +37,12 @@ const EXTENSION_MS = 2_000;
 const EXTENSIONS_MAX = 25;
 /** The longest delay of a timer. */
 const FOREVER_MS = 2 ** 31 - 1;
+
+const NO_HOST: Readonly<Record<NoHost, string>> = {
+  taken: "it serves another process",
+  refused: "the one at this address has another secret",
+  "cannot spawn": "its process cannot be started",
+};
 
 interface MemberPlan extends BackendPlan {
   readonly resolved: ResolvedNodeOptions;
@@ -105,6 +112,10 @@ async function attachToHosts(plan: MemberPlan): Promise<readonly HostAttachment[
   const hosts = await Promise.all(
     choices.map((place) => attach(plan, [place, ...plan.places.slice(-1)], false)),
   );
+  const problems = hosts.flatMap((host) =>
+    host instanceof HostAttachment ? [] : [typeof host === "string" ? NO_HOST[host] : host.message],
+  );
+  if (problems.length === hosts.length) warnOfFallback(problems.join("; "));
   return hosts.filter((host) => host instanceof HostAttachment);
 }
 

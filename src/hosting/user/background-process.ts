@@ -8,6 +8,7 @@
 // application. Its program and its plan, which holds the secret, travel through a pipe.
 
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
@@ -15,6 +16,7 @@ import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { HostChannel } from "../channel/host-channel.ts";
 import type { HostPlan } from "../channel/host-messages.ts";
 import { HOST_TITLE } from "../channel/host-process.ts";
+import { warn } from "../warn.ts";
 
 /**
  * The launcher's file descriptor 3 is a pipe to this process, and becomes the host's stdin and stdout. The
@@ -28,6 +30,7 @@ require("node:child_process").spawn(process.execPath, ["-e", ...process.argv.sli
 
 /**
  * Reads one line, because a pipe on Windows cannot be closed in one direction, and runs the program in it.
+ * Prints the reason if the program cannot be loaded.
  */
 const LOADER = `{ const parts = [];
 do {
@@ -38,21 +41,34 @@ do {
 const [plan, program] = JSON.parse(Buffer.concat(parts));
 globalThis.hostPlan = plan;
 process.title = process.argv[1];
-new Function(program)() }`;
+try { new Function(program)() } catch (error) {
+  require("node:fs").writeSync(1, String(error).slice(0, 1000) + "\\n");
+  process.exit(1);
+} }`;
 
 /** Whether the executable is Node.js. In Electron or a single executable, it would start the application. */
 export function isNodeExecutable(path: string): boolean {
   return /(^|[\\/])node(js)?[-\d.]*(\.exe)?$/i.test(path);
 }
 
-/** Whether this runtime and its permissions allow a background process. */
-export function canSpawn(): boolean {
-  return isNodeExecutable(process.execPath) && process.permission?.has("child") !== false;
+/** Why this runtime or its permissions allow no background process; `undefined` if they do. */
+export function spawnObstacle(): string | undefined {
+  if (!isNodeExecutable(process.execPath)) return `${process.execPath} is not Node.js`;
+  return process.permission?.has("child") === false ? "--allow-child-process is missing" : undefined;
 }
 
-/** Spawns a candidate for host, and resolves after the election; to false if no process could take part. */
-export async function maybeStartBackgroundHost(plan: HostPlan): Promise<boolean> {
-  if (!canSpawn()) return false;
+/** Says why a node runs in the application's process, although the application has not asked for that. */
+export function warnOfFallback(reason: string): void {
+  warn(
+    `The cache's node runs inside this process and ends with it, because there is no background node (${reason}). ` +
+      "Set inProcess or RINGHOLD_IN_PROCESS=1 if that is intended",
+  );
+}
+
+/** Spawns a candidate for host, and resolves after the election; to the reason if it could not take part. */
+export async function startBackgroundHost(plan: HostPlan): Promise<string | undefined> {
+  const obstacle = spawnObstacle();
+  if (obstacle !== undefined) return obstacle;
   const { hostProgram } = await import("./host-program.ts");
   let channel: HostChannel | undefined;
   try {
@@ -65,13 +81,14 @@ export async function maybeStartBackgroundHost(plan: HostPlan): Promise<boolean>
       windowsHide: true,
       stdio: ["ignore", "ignore", "ignore", "pipe"],
     }).on("error", ignoreError);
-    if (launcher.pid === undefined) return false;
+    if (launcher.pid === undefined) throw (await once(launcher, "error"))[0];
     channel = new HostChannel(launcher.stdio[3] as Socket, true);
     channel.socket.write(line);
-    return (await channel.receive()) !== undefined;
-  } catch {
+    const answer = await channel.receive();
+    return answer?.kind === "legacy" ? answer.line || undefined : "its process ended while it started";
+  } catch (error) {
     // Spawning can throw, for example when a sandbox forbids child processes.
-    return false;
+    return (error as Error).message;
   } finally {
     channel?.close();
   }

@@ -13,7 +13,7 @@ import { serviceName } from "../channel/process-identity.ts";
 import type { Platform } from "../channel/shared-temp-folder.ts";
 import { warn } from "../warn.ts";
 import type { ApplicationLog } from "./application-log.ts";
-import { canSpawn, maybeStartBackgroundHost } from "./background-process.ts";
+import { spawnObstacle, startBackgroundHost, warnOfFallback } from "./background-process.ts";
 import { type Peer, takeTurn } from "./cluster-consent.ts";
 import { beforeEnding, type Departure, stopWhenIdle } from "./exit-hooks.ts";
 import { HostSession, type NoHost, type SessionPorts } from "./host-session.ts";
@@ -68,7 +68,7 @@ export class HostAttachment implements Departure {
       onGreeting: (greeting) => this.#onGreeting(greeting),
       onUserCount: (count) => this.#keepAlive.setUserCount(count),
       takeTurn: (peers) => this.#takeTurn(peers),
-      startHost: (next) => this.#maybeStartHost(next),
+      startHost: async (next) => (await this.#startHost(next)) === undefined,
     };
     this.#stopMsMax = resolveNodeOptions(plan.node, () => "unnamed").stopTimeoutMs + CLOSE_MS_MAX;
     // A local cache without a data folder has nothing to hand over, except to another service.
@@ -145,8 +145,9 @@ export class HostAttachment implements Departure {
       const channel = await this.#ports.point.connect();
       if (this.#isClosed) return void channel?.close();
       if (channel === undefined) {
-        if (await this.#maybeStartHost(this.#ports.plan)) continue;
-        return "cannot spawn";
+        const obstacle = await this.#startHost(this.#ports.plan);
+        if (obstacle === undefined) continue;
+        throw new Error(obstacle);
       }
       const before = this.latest;
       const isExclusive = this.#options.isExclusive === true && before === undefined;
@@ -191,15 +192,18 @@ export class HostAttachment implements Departure {
     return !this.#isClosed && takeTurn(this.#ports.plan, peers, this.#turn).catch(() => false);
   }
 
-  async #maybeStartHost(plan: HostPlan): Promise<boolean> {
-    if (!this.#options.isInProcess && (await maybeStartBackgroundHost(plan))) return true;
-    if (plan.places !== undefined || this.#isClosed) return false;
+  /** Resolves to the reason if no host could take part in the election. */
+  async #startHost(plan: HostPlan): Promise<string | undefined> {
+    const { isInProcess } = this.#options;
+    const obstacle = isInProcess ? "inProcess is set" : await startBackgroundHost(plan);
+    if (obstacle === undefined || plan.places !== undefined || this.#isClosed) return obstacle;
     // Entries that a background process holds must not end with this one, just because a successor died.
-    if (plan.isSuccessor && !this.#options.isInProcess && canSpawn()) return false;
+    if (plan.isSuccessor && !isInProcess && spawnObstacle() === undefined) return obstacle;
     const { NodeHost } = await import("../host/node-host.ts");
     const host = await NodeHost.maybeStart(plan, { isInProcess: true, system: this.#options.system });
+    if (host !== undefined && !isInProcess) warnOfFallback(obstacle);
     if (host !== undefined && plan.node.data !== undefined)
       stopWhenIdle({ ended: host.ended, stop: () => this.leave() });
-    return true;
+    return undefined;
   }
 }
