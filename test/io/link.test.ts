@@ -111,7 +111,7 @@ describe("dialLink and LinkAcceptor", () => {
     expect(near.link!.remoteAddress).toBe(acceptor.address);
   });
 
-  test("keep nothing of the conversation that they began with", async () => {
+  test("release the handshake's secrets once the link is open", async () => {
     const rings: WeakRef<readonly string[]>[] = [];
     const secret = () => {
       const ring = ["sesame"];
@@ -129,7 +129,7 @@ describe("dialLink and LinkAcceptor", () => {
     expect(acceptor.ends[0]!.link!.isOpen).toBe(true);
   });
 
-  test("connect nodes on the paths of nodes", async () => {
+  test("connect two nodes on the gossip path", async () => {
     const acceptor = await startAcceptor();
 
     const gossip = await dial(acceptor.address, { path: "gossip", identity: OTHER_NODE });
@@ -140,7 +140,7 @@ describe("dialLink and LinkAcceptor", () => {
     expect(acceptor.ends[0]!.link!.remote.id).toBe("n2");
   });
 
-  test("let a node without a genesis id learn it", async () => {
+  test("send the cluster ID to a node that has none", async () => {
     const acceptor = await startAcceptor();
 
     const near = await dial(acceptor.address, { path: "gossip", identity: { ...OTHER_NODE, genesisId: "" } });
@@ -148,7 +148,7 @@ describe("dialLink and LinkAcceptor", () => {
     expect(near.link!.remote.genesisId).toBe("genesis-1");
   });
 
-  test("agree when both know the secret", async () => {
+  test("connect when both sides have the same secret", async () => {
     const acceptor = await startAcceptor({ secret: "sesame" });
 
     const near = await dial(acceptor.address, { secret: "sesame" });
@@ -157,7 +157,7 @@ describe("dialLink and LinkAcceptor", () => {
     await vi.waitFor(() => expect(acceptor.ends[0]!.messages).toEqual([get(1)]));
   });
 
-  test("deliver what was sent right behind the handshake", async () => {
+  test("deliver a message sent immediately after the handshake", async () => {
     const acceptor = await startAcceptor();
     acceptor.onOpen = (end) => end.link!.send(got(9));
 
@@ -174,7 +174,7 @@ describe("dialLink rejects", () => {
       { clusterName: "other" },
       /Cluster names differ: "test" at .*n1.*"other" at client 77/,
     ],
-    ["another genesis", { genesisId: "genesis-2" }, /cluster ID genesis-1 at .*genesis-2 at/],
+    ["another cluster ID", { genesisId: "genesis-2" }, /cluster ID genesis-1 at .*genesis-2 at/],
     ["a client without an id", { clientId: 0 }, /without a client id/],
   ])("%s with ERR_PROTOCOL, and the acceptor says why too", async (_name, patch, reason) => {
     const acceptor = await startAcceptor();
@@ -193,7 +193,7 @@ describe("dialLink rejects", () => {
   test.each([
     ["another number of replicas", { replicas: 2 }, /replicas differs: 3 at node n1 .*, 2 at node n2/],
     ["itself", { id: NODE.id, generation: NODE.generation }, /node n1 .* reached itself/],
-  ])("nodes: %s", async (_name, patch, reason) => {
+  ])("a mismatched node with ERR_PROTOCOL: %s", async (_name, patch, reason) => {
     const acceptor = await startAcceptor();
 
     const error = await failureOf(
@@ -304,7 +304,7 @@ describe("dialLink rejects", () => {
     expect(error.message).toMatch(`${NO_SUCH_HOST}:7400`);
   });
 
-  test("a server that accepts and says nothing, when the time is over", async () => {
+  test("a silent TCP server with ERR_UNREACHABLE at the timeout", async () => {
     const sockets: Socket[] = [];
     const address = await listen(createTcpServer((socket) => sockets.push(socket)));
 
@@ -334,7 +334,7 @@ describe("dialLink rejects", () => {
     await stop();
   });
 
-  test("a server that upgrades and says nothing, when the time is over", async () => {
+  test("a silent WebSocket server with ERR_UNREACHABLE at the timeout", async () => {
     const http = createServer();
     new WebSocketServer({ server: http });
 
@@ -346,7 +346,7 @@ describe("dialLink rejects", () => {
     });
   });
 
-  test("with ERR_CLOSED when it is aborted, before or meanwhile", async () => {
+  test("with ERR_CLOSED when its signal aborts before or during the dial", async () => {
     const address = await listen(createTcpServer(() => {}));
     const controller = new AbortController();
 
@@ -358,7 +358,7 @@ describe("dialLink rejects", () => {
   });
 });
 
-describe("dialLink, of a name with several addresses,", () => {
+describe("dialLink to a name with several addresses", () => {
   /** Mocks DNS for this test, so that every name resolves to these addresses, in this order. */
   function nameHosts(...hosts: readonly string[]): void {
     const found = hosts.map((address) => ({ address, family: 4 }));
@@ -368,7 +368,7 @@ describe("dialLink, of a name with several addresses,", () => {
     onTestFinished(() => spy.mockRestore());
   }
 
-  test("reaches one behind three that take no connection", { tags: "linux" }, async () => {
+  test("connects when three of four addresses accept no connection", { tags: "linux" }, async () => {
     const acceptor = await startAcceptor();
     const port = Number(acceptor.address.split(":")[1]);
     const full = await Promise.all([2, 3, 4].map((last) => startFull(`127.0.0.${last}`, port)));
@@ -380,7 +380,9 @@ describe("dialLink, of a name with several addresses,", () => {
     expect(link?.isOpen).toBe(true);
   });
 
-  test("tries others each time when there are more than it has time for", { tags: "linux" }, async () => {
+  test("eventually reaches the one working address of twenty over repeated dials", {
+    tags: "linux",
+  }, async () => {
     const acceptor = await startAcceptor();
     const port = Number(acceptor.address.split(":")[1]);
     nameHosts(...Array.from({ length: 20 }, (_, index) => `127.0.0.${20 - index}`));
@@ -406,7 +408,7 @@ describe("LinkAcceptor", () => {
     await vi.waitFor(() => expect([other.status, page.status]).toEqual([404, 403]));
   });
 
-  test("answers more than 64 headers with 431: an origin among them must not be overlooked", async () => {
+  test("answers more than 64 headers with 431", async () => {
     const { address } = await startAcceptor();
     const headers = Object.fromEntries(Array.from({ length: 64 }, (_, index) => [`x-${index}`, "1"]));
 
@@ -415,7 +417,7 @@ describe("LinkAcceptor", () => {
     await vi.waitFor(() => expect(socket.status).toBe(431));
   });
 
-  test("cuts whoever sends too much before the handshake is over", async () => {
+  test("disconnects a peer that sends too much data during the handshake", async () => {
     const acceptor = await startAcceptor();
     const flood = await connectRaw(acceptor.address, "client");
     const manyPings = await connectRaw(acceptor.address, "peer");
@@ -434,7 +436,7 @@ describe("LinkAcceptor", () => {
     ["an empty frame", new Uint8Array(0)],
     ["a message of the protocol", encodeFrame([get(1)])],
     ["garbage", new Uint8Array(200).fill(0xdd)],
-  ])("cuts whoever begins with %s, without a word", async (_name, data) => {
+  ])("disconnects without a reply when the first frame is %s", async (_name, data) => {
     const acceptor = await startAcceptor();
     const raw = await connectRaw(acceptor.address, "client");
 
@@ -446,7 +448,7 @@ describe("LinkAcceptor", () => {
     expect(acceptor.refusals).toHaveLength(1);
   });
 
-  test("cuts whoever says nothing", async () => {
+  test("disconnects a silent peer at the handshake timeout", async () => {
     const acceptor = await startAcceptor({ limits: { ...resolveLinkLimits(), handshakeMs: 50 } });
 
     const raw = await connectRaw(acceptor.address, "client");
@@ -455,7 +457,7 @@ describe("LinkAcceptor", () => {
     expect(acceptor.refusals).toMatchObject([{ code: "ERR_TIMEOUT" }]);
   });
 
-  test("says nothing but a nonce before the secret is proved", async () => {
+  test("sends only a nonce before authentication", async () => {
     const acceptor = await startAcceptor({ secret: "sesame" });
     const raw = await connectRaw(acceptor.address, "client");
 
@@ -469,7 +471,7 @@ describe("LinkAcceptor", () => {
     expect(raw.frames).toHaveLength(1);
   });
 
-  test("refuses more connections than it may have with 503", async () => {
+  test("answers 503 at the connection limit", async () => {
     const acceptor = await startAcceptor({ limits: { ...resolveLinkLimits(), connectionsMax: 1 } });
     const near = await dial(acceptor.address);
 
@@ -481,7 +483,7 @@ describe("LinkAcceptor", () => {
     await dial(acceptor.address);
   });
 
-  test("closes its links and takes no more when it is closed", async () => {
+  test("close ends all links and handshakes, and refuses new ones", async () => {
     const acceptor = await startAcceptor();
     const near = await dial(acceptor.address);
     const halfway = await connectRaw(acceptor.address, "client");
@@ -533,7 +535,7 @@ describe("a link", () => {
     expect(sizes).toEqual([100, 1]);
   });
 
-  test("of a side that asks sends full frames at once, and the rest with the end of the turn or the next answer", async () => {
+  test("of a client sends full frames at once, and the remaining requests later, in order", async () => {
     const acceptor = await startAcceptor();
     const near = await dial(acceptor.address);
     const sent = vi.spyOn(Socket.prototype, "write");
@@ -596,7 +598,7 @@ describe("a link", () => {
     expect(acceptor.ends[0]!.closes).toEqual([]);
   });
 
-  test("tells which messages it wrote into a large frame, and nothing of small ones", async () => {
+  test("reports written messages only when their frame is large", async () => {
     const acceptor = await startAcceptor();
     const near = await dial(acceptor.address);
     const far = acceptor.ends[0]!;
@@ -611,7 +613,7 @@ describe("a link", () => {
     expect(far.largeWritten).toEqual([large]);
   });
 
-  test("drops a message that alone is larger than a frame, says so, and goes on", async () => {
+  test("drops and reports a message above the frame limit, and stays open", async () => {
     const limits = resolveLinkLimits();
     const small = { ...limits, frameBytesMax: { ...limits.frameBytesMax, client: 10_000 } };
     const acceptor = await startAcceptor({ limits: small });
@@ -689,7 +691,7 @@ describe("a link", () => {
     await vi.waitFor(() => expect(acceptor.ends[0]!.closes).toEqual([expect.stringMatching("^protocol: ")]));
   });
 
-  test("cuts a reader that does not read", async () => {
+  test("closes as a slow reader when its output buffer exceeds the limit", async () => {
     const limits = resolveLinkLimits();
     const acceptor = await startAcceptor({
       limits: { ...limits, outputBytesMax: { ...limits.outputBytesMax, peer: 4 * 1024 * 1024 } },
@@ -712,7 +714,7 @@ describe("a link", () => {
     expect(far.link!.bufferedBytes).toBeLessThan(5 * 1024 * 1024);
   });
 
-  test("bounds what waits for clients that read nothing, all together, and serves who reads", async () => {
+  test("limits the total output buffered for stalled clients, and still serves one that reads", async () => {
     const limits = resolveLinkLimits();
     const acceptor = await startAcceptor({ limits: { ...limits, unreadBytesMax: 2 * 1024 * 1024 } });
     acceptor.onOpen = (end) => {
@@ -744,7 +746,7 @@ describe("a link", () => {
     expect(new Set(closes)).toEqual(new Set(["slow reader"]));
   });
 
-  test("answers a client that asks for more than the cap at the pace at which it reads", async () => {
+  test("applies backpressure when a client requests more than its output buffer holds", async () => {
     const limits = resolveLinkLimits();
     const acceptor = await startAcceptor({
       limits: { ...limits, outputBytesMax: { ...limits.outputBytesMax, client: 6 * 1024 * 1024 } },
@@ -768,7 +770,7 @@ describe("a link", () => {
     expect(acceptor.ends[0]!.closes).toEqual([]);
   });
 
-  test("cuts who takes nothing of a frame, and not who reads it slowly", async () => {
+  test("disconnects a client that stops reading a frame, but not one that reads slowly", async () => {
     const valueBytes = 64 * 1024 * 1024;
     const acceptor = await startAcceptor({
       limits: { ...resolveLinkLimits(valueBytes), readerStallMs: 400 },
@@ -793,7 +795,7 @@ describe("a link", () => {
     expect(acceptor.ends[0]!.closes).toEqual([]);
   });
 
-  test("bounds what is kept of frames that never end, all together", async () => {
+  test("limits the total size of incomplete frames", async () => {
     const limits = { ...resolveLinkLimits(), unfinishedBytesMax: 4 * 1024 * 1024 };
     const acceptor = await startAcceptor({ limits });
     const honest = await dial(acceptor.address);
@@ -830,7 +832,7 @@ describe("a link", () => {
     expect([near.link!.isOpen, far.link!.isOpen]).toEqual([false, false]);
   });
 
-  test("can be closed by the side that was connected to", async () => {
+  test("delivers pending messages when the accepting side closes it", async () => {
     const acceptor = await startAcceptor();
     const near = await dial(acceptor.address);
     const far = acceptor.ends[0]!;
@@ -843,7 +845,7 @@ describe("a link", () => {
     await vi.waitFor(() => expect(far.closes).toEqual(["closed"]));
   });
 
-  test("is lost for the other side when one side terminates it", async () => {
+  test("reports a lost connection when the other side terminates it", async () => {
     const acceptor = await startAcceptor();
     const near = await dial(acceptor.address);
     const far = acceptor.ends[0]!;
@@ -854,7 +856,7 @@ describe("a link", () => {
     await vi.waitFor(() => expect(far.closes).toEqual([expect.stringMatching("^connection lost")]));
   });
 
-  test("can be turned away in onLink", async () => {
+  test("can be terminated from onLink", async () => {
     const acceptor = await startAcceptor();
     acceptor.onOpen = (end) => end.link!.terminate("not wanted");
 
@@ -864,7 +866,7 @@ describe("a link", () => {
     expect(acceptor.ends[0]!.closes).toEqual(["not wanted"]);
   });
 
-  test("is cut a second after close when the other side does not close too", async () => {
+  test("finishes closing even when the other side does not respond", async () => {
     const acceptor = await startAcceptor();
     const raw = await connectGreeted(acceptor.address, "client");
     raw.webSocket.pause();
@@ -874,7 +876,7 @@ describe("a link", () => {
     await vi.waitFor(() => expect(acceptor.ends[0]!.closes).toEqual(["closed"]), 5_000);
   });
 
-  test("keeps the process alive unless it is told not to", async () => {
+  test("keeps the process alive except after unref", async () => {
     const sockets = () => process.getActiveResourcesInfo().filter((name) => name === "TCPSocketWrap").length;
     const acceptor = await startAcceptor();
     const near = await dial(acceptor.address);
