@@ -1,6 +1,7 @@
 // Write coalescing for counters: when synchronous code increments one key several times, the client sends one
 // write with the sum. Each caller still gets the result that it would get if the increments ran one by one. A
-// thousand increments of one counter cost the cluster little more than one.
+// thousand increments of one counter cost the cluster little more than one. A counter that holds a fraction
+// is rounded once instead of at each step, and the last caller gets exactly the stored value.
 
 import type { CacheError } from "../../base/errors.ts";
 import { queueMicrotask } from "../../io/real-timers.ts";
@@ -102,7 +103,7 @@ class Group implements Waiter {
     let later = this.#sum;
     for (const { by, waiter } of this.#parts) {
       later -= by;
-      waiter.settle({ ...result, kind: "written", id: 0, outcome: withoutNoise(total - later) });
+      waiter.settle({ ...result, kind: "written", id: 0, outcome: total - later });
     }
   }
 
@@ -116,9 +117,4 @@ class Group implements Waiter {
       else waiter.settle(error);
     }
   }
-}
-
-/** Rounds a non-integer to 15 digits, to hide floating-point error: 0.30000000000000004 becomes 0.3. */
-function withoutNoise(number: number): number {
-  return Number.isInteger(number) ? number : Number(number.toPrecision(15));
 }

@@ -101,6 +101,14 @@ describe("increments of one moment", () => {
     expect(counter.writes).toEqual([2]);
   });
 
+  test("return the stored value to the last caller when the counter holds a fraction", () => {
+    const counter = new Counter(1 / 3);
+
+    const told = addAll(counter, [increment(1), increment(1)]);
+
+    expect(told).toEqual([counter.number - 1, counter.number]);
+  });
+
   test("are told what one after the other would have been, whatever is added to whatever", () => {
     const amount = fc.oneof(fc.integer({ min: -50, max: 50 }), fc.constantFrom(0.5, -0.25, 2 ** 53 - 1));
     const start = fc.constantFrom(0, 7, -3, 0.1, 2 ** 53 - 30);
