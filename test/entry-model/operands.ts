@@ -56,7 +56,7 @@ function drawOptions(prng: Prng, share: number): Options {
   return {
     ttl: maybe(...TTLS, ...TTLS, Number.POSITIVE_INFINITY),
     staleFor: maybe(5 * MINUTE_MS, 60 * MINUTE_MS, 60 * MINUTE_MS, 0),
-    tags: maybe([drawTag(prng)], [drawTag(prng), drawTag(prng)]),
+    tags: maybe([], [drawTag(prng)], [drawTag(prng), drawTag(prng)]),
     pinned: maybe(true, true, false),
   };
 }

@@ -98,7 +98,7 @@ function over(held: GetReply, set: KeepingSet): Put {
 /** The call's own options replace an attribute. Defaults only add to what the entry has. */
 function changedAttributes(held: Attributes, { change, given, keep }: KeepingSet): Attributes {
   const own = attributesOf(change) ?? NO_ATTRIBUTES;
-  const kept = given.tags?.length ? [] : held.tags.filter(({ text }) => !hasTag(own, text));
+  const kept = given.tags !== undefined ? [] : held.tags.filter(({ text }) => !hasTag(own, text));
   const tags = [...own.tags, ...kept];
   checkTagCount(tags);
   return {
