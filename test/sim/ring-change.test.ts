@@ -56,6 +56,29 @@ describe("A change of the ring", () => {
     world.await("the joiner to be in", () => membersSeenBy(world, "n1").join() === "n1,n3,n4,n5", 120_000);
   });
 
+  test.each([
+    ["keeps the other and all slots if that returns soon", 3_000, false],
+    ["replaces the other if that stays away", 12_000, true],
+  ])("after the return of one of two cut-off members %s", (_name, laterMs, isDiscarded) => {
+    const node = { membership: { deadGraceMs: 4_000, evictionSpacingMs: 1_000 } };
+    const world = new World({ seed: 1, hashes, node });
+    world.bootCluster(5);
+    const others = (id: string): string[] => [...world.nodes.keys()].filter((each) => each !== id);
+    const heals = new Map(["n4", "n5"].map((id) => [id, world.cut([id], others(id))]));
+    world.await("an eviction", () => membersSeenBy(world, "n1").length === 4, 30_000);
+    const evicted = membersSeenBy(world, "n1").includes("n4") ? "n5" : "n4";
+
+    heals.get(evicted)!();
+    const isBack = (): boolean =>
+      world.node("n1").status!.members.some((each) => each.ringState === "joining");
+    world.await("its return", isBack, 30_000);
+    world.run(laterMs);
+    world.healAll();
+    world.awaitSettled("all to be back", 60_000);
+
+    expect(world.eventCounts.has("discarding")).toBe(isDiscarded);
+  });
+
   test("is not waited for by a leaving node of two whose peer is dead", () => {
     const world = new World({ seed: 1, hashes, node: { recover: "never" } });
     world.bootCluster(2);

@@ -34,6 +34,9 @@
 //   be running behind a partition, so every acknowledged write is also on a remaining replica.
 // - Those members have been dead for `leaseMs`, so they coordinate no requests
 //   (liveness/membership-lease.ts).
+//
+// An evicted member that returns is no such newcomer at first. Its return suggests that a partition is
+// healing, and since it has discarded its data, the other dead members may hold the only current copies.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";
@@ -47,6 +50,8 @@ const TAKEOVER_MS = 10_000;
 const BATCH_WAIT_MS = 5_000;
 /** The window of the rate limit: at most a third of the ring's weight is evicted within it. */
 const RATE_WINDOW_MS = 600_000;
+/** For this many grace periods, a member that has returned after its eviction replaces no other. */
+const RETURN_GRACES = 2;
 /** The most entries in each history of evictions and joins. Beyond it the oldest are dropped. */
 const CHANGES_MAX = 4_096;
 
@@ -85,6 +90,8 @@ interface WeightChange {
 
 interface Eviction extends WeightChange {
   readonly zone: string;
+  /** The member, unless its process had certainly ended. */
+  readonly silent: MemberId | undefined;
 }
 
 const NOTHING: EvictionDecision = Object.freeze({ evict: Object.freeze([]), ask: Object.freeze([]) });
@@ -121,12 +128,19 @@ export class MemberEvictionGuard {
    * replacement is a member that joined in the same ring change. If the evicted member's process has
    * certainly ended (`isGone`), a member that joined before that ring change also counts as a replacement.
    */
-  note({ weight, zone }: Pick<Candidate, "weight" | "zone">, nowMs: number, isGone = false): void {
+  note({ id, weight, zone }: Pick<Candidate, "id" | "weight" | "zone">, nowMs: number, isGone = false): void {
     this.#eligibleSinceMs = undefined;
     if (isGone) this.#goneEvictedMs = nowMs;
     const index = this.#newcomersMs.findLastIndex((atMs) => isGone || atMs === nowMs);
-    if (index === -1) remember(this.#evictions, { atMs: nowMs, weight, zone });
+    if (index === -1)
+      remember(this.#evictions, { atMs: nowMs, weight, zone, silent: isGone ? undefined : id });
     else this.#newcomersMs.splice(index, 1);
+  }
+
+  /** Whether a joining member, alive for `aliveForMs`, may take the place of a dead one. */
+  mayReplace(id: MemberId, aliveForMs: number): boolean {
+    const isReturning = this.#evictions.some(({ silent }) => silent === id);
+    return !isReturning || aliveForMs >= RETURN_GRACES * this.#options.deadGraceMs;
   }
 
   /** Records that the ring grew by this weight, through a join or a weight change. */

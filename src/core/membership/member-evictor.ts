@@ -57,7 +57,10 @@ export class MemberEvictor {
     if (pace === "paused") return;
     const ring = table.all().filter(({ record }) => isInRing(record.ringState));
     const candidates = ring.map((member) => this.#candidate(member, nowMs));
-    const { evict, ask } = guard.decide(candidates, nowMs, this.#joiningCount(), pace === "prompt");
+    const newcomers = this.#joining().filter(({ record, livenessSinceMs }) =>
+      guard.mayReplace(record.id, nowMs - livenessSinceMs),
+    );
+    const { evict, ask } = guard.decide(candidates, nowMs, newcomers.length, pace === "prompt");
     for (const id of prng.shuffled(ask).slice(0, ASKS_MAX)) {
       const member = table.get(id);
       if (member !== undefined) messenger.askSync(member, step);
@@ -84,7 +87,7 @@ export class MemberEvictor {
     }
     if (firstMs === Number.POSITIVE_INFINITY) return firstMs;
     const isAnyGone = table.deadPeers().some(({ record, accuser }) => accuser === record.id);
-    const graceMs = isAnyGone || this.#joiningCount() > 0 ? 0 : options.deadGraceMs;
+    const graceMs = isAnyGone || this.#joining().length > 0 ? 0 : options.deadGraceMs;
     return Math.max(this.#atMs, firstMs + graceMs);
   }
 
@@ -119,10 +122,10 @@ export class MemberEvictor {
     };
   }
 
-  /** The number of live members waiting to enter the ring. */
-  #joiningCount(): number {
+  /** The live members that are waiting to enter the ring. */
+  #joining(): readonly Member[] {
     const isJoining = ({ record: { ringState, liveness } }: Member) =>
       ringState === "joining" && liveness === "alive";
-    return this.#parts.table.livePeers().filter(isJoining).length;
+    return this.#parts.table.livePeers().filter(isJoining);
   }
 }

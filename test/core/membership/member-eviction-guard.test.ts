@@ -119,7 +119,7 @@ describe("MemberEvictionGuard", () => {
     const ring = ["a", "b", "c", "d", "e", "f"].map((name) => alive(name));
     const guard = guardOf("a");
 
-    guard.note({ weight: 1, zone: "" }, 1_000);
+    guard.note({ id: id("x"), weight: 1, zone: "" }, 1_000);
 
     expect(guard.decide([...ring, dead("x", "bc")], 30_999).evict).toEqual([]);
     expect(guard.decide([...ring, dead("x", "bc")], 31_000).evict).toEqual(["x"]);
@@ -135,7 +135,7 @@ describe("MemberEvictionGuard", () => {
     const guard = guardOf("a");
 
     expect(guard.decide([...ring, ...lost], 0).evict).toEqual(["y", "x"]);
-    for (const weight of [1, 1]) guard.note({ weight, zone: "" }, 0);
+    for (const weight of [1, 1]) guard.note({ id: id("x"), weight, zone: "" }, 0);
     const rest = [...ring, dead("w", "bc")];
     expect(guard.decide(rest, 599_999).evict).toEqual([]);
     expect(guard.decide(rest, 600_000).evict).toEqual(["w"]);
@@ -159,7 +159,7 @@ describe("MemberEvictionGuard", () => {
   test("MemberEvictionGuard exceeds the rate limit only for the rest of a zone that it began to evict", () => {
     const living = ["a", "b", "c", "d", "e", "f"].map((name, index) => alive(name, { zone: `${index % 2}` }));
     const guard = guardOf("a");
-    for (let count = 0; count < 3; count++) guard.note({ weight: 1, zone: "lost" }, 0);
+    for (let count = 0; count < 3; count++) guard.note({ id: id("x"), weight: 1, zone: "lost" }, 0);
 
     const late = (zone: string) => guard.decide([...living, dead("x", "bc", { zone })], 60_000).evict;
 
@@ -170,7 +170,7 @@ describe("MemberEvictionGuard", () => {
   test("MemberEvictionGuard still counts an evicted member towards the rate limit after another has joined", () => {
     const ring = ["a", "b", "c", "new"].map((name) => alive(name));
     const guard = guardOf("a");
-    guard.note({ weight: 1, zone: "" }, 0);
+    guard.note({ id: id("x"), weight: 1, zone: "" }, 0);
     guard.noteArrival(1, 0);
 
     expect(guard.decide([...ring, dead("x", "bc")], 599_999).evict).toEqual([]);
@@ -180,7 +180,7 @@ describe("MemberEvictionGuard", () => {
   test("MemberEvictionGuard allows evicting a third of the current ring after it has grown", () => {
     const ring = ["a", "b", "c", "d", "e", "f", "g", "h"].map((name) => alive(name));
     const guard = guardOf("a");
-    guard.note({ weight: 1, zone: "" }, 0);
+    guard.note({ id: id("x"), weight: 1, zone: "" }, 0);
     guard.noteArrival(5, 0);
 
     const lost = [dead("x", "bc"), dead("y", "bc"), dead("z", "bc")];
@@ -272,7 +272,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     const guard = guardOf("a");
     for (let change = 1; change <= 4; change++) {
       guard.noteNewcomer(change * 1_000);
-      guard.note({ weight: 1, zone: "" }, change * 1_000);
+      guard.note({ id: id("x"), weight: 1, zone: "" }, change * 1_000);
     }
 
     expect(guard.decide([...others, dead("x", "bcd")], 5_000, 0).evict).toEqual(["x"]);
@@ -285,7 +285,7 @@ describe("MemberEvictionGuard and newcomers", () => {
       guard.noteNewcomer(nowMs - 30_000);
       const old = dead("x", "", { isGone: true });
       expect(guard.decide([...others, alive("e"), old], nowMs, 0).evict).toEqual(["x"]);
-      guard.note({ weight: 1, zone: "" }, nowMs, true);
+      guard.note({ id: id("x"), weight: 1, zone: "" }, nowMs, true);
     }
   });
 });
@@ -308,7 +308,7 @@ describe("a member that announced its shutdown", () => {
   test("is evicted after one lease when another such member has just been evicted", () => {
     const guard = guardOf("a");
     const ring = [alive("a"), alive("b"), gone("c", MEMBERSHIP_DEFAULTS.leaseMs), alive("d")];
-    guard.note({ weight: 1, zone: "" }, 0, true);
+    guard.note({ id: id("x"), weight: 1, zone: "" }, 0, true);
 
     expect(guard.decide(ring, GRACE_MS - 1, 0, true).evict).toEqual(["c"]);
     expect(guard.decide(ring, GRACE_MS, 0, true).evict).toEqual([]);
