@@ -27,11 +27,11 @@ const REPLACED_MS_MAX = 30_000;
  * Waits for a replacement. The scaled-down build copies only five entries per reply, so large stores on a
  * slow network get two round trips per entry or tombstone instead. Those written during the wait count too.
  */
-function awaitReplaced(world: World, what: string): void {
-  if (world.runUntil(() => world.isSettled, REPLACED_MS_MAX)) return;
+function awaitReplaced(world: World, what: string, isDone = (): boolean => world.isSettled): void {
+  if (world.runUntil(isDone, REPLACED_MS_MAX)) return;
   const entries = Math.max(...world.statuses.map(({ store }) => store.entries + store.tombstones));
   const extraMs = Math.max(0, entries * 4 * world.network.profile.delayMs - REPLACED_MS_MAX);
-  world.awaitSettled(`${what}, after a first ${REPLACED_MS_MAX} ms`, extraMs);
+  world.await(`${what}, after a first ${REPLACED_MS_MAX} ms`, isDone, extraMs);
 }
 
 export const replacement: Scenario = {
@@ -75,7 +75,7 @@ export const surge: Scenario = {
     let count = 0;
     for (const old of chance.shuffled(world.running.map(({ id }) => id as string))) {
       const next = world.startNode(`next${++count}`);
-      world.await(`${next.id} to be ready`, () => isFilled(world), REPLACED_MS_MAX);
+      awaitReplaced(world, `${next.id} to be ready`, () => isFilled(world));
       world.run(chance.pick([0, 100, 1_000])!);
       end(world, old, chance);
     }
