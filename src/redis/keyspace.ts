@@ -29,8 +29,8 @@ import type {
 import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
-import { type Attributes, attributesOf, withAttributes } from "../core/shared/entry-attributes.ts";
-import { bareValue, freshUntil } from "../core/shared/entry-metadata.ts";
+import { attributesOf } from "../core/shared/entry-attributes.ts";
+import { bareValue, dataVersionOf, freshUntil, hasMetadata } from "../core/shared/entry-metadata.ts";
 import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-table.ts";
 import { HEAD } from "../core/store/value-head.ts";
@@ -42,14 +42,13 @@ import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
 import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 import type { RequestMetrics } from "./server-dependencies.ts";
-
-/** Commands see values without metadata. An entry's attributes go beside it, from a read to a `put`. */
-export interface Attributed {
-  readonly attributes?: Attributes | undefined;
-}
+import { type Attributed, storedContent } from "./stored-content.ts";
 
 /** A read's result. It has no attributes if the read wanted only the value or its existence. */
-export type Got = GetReply & Attributed;
+export interface Got extends GetReply, Attributed {
+  /** What invalidations compare with; 0 for a key that a transaction has created. @default `version` */
+  readonly dataVersion?: number | undefined;
+}
 
 /** The reply of the node's state machine to a read or write: a result or a failure. */
 export type Answer =
@@ -210,7 +209,7 @@ export class CoreKeyspace implements Keyspace {
 
   /** Starts a write, and returns its sequence number. That number and `clientId` identify the write. */
   write(key: string, given: Change & Attributed, waiter: Waiter): number {
-    const change = given.type === "put" && given.attributes ? withAttributes(given, given.attributes) : given;
+    const change = given.type === "put" ? storedContent(key, given, this.view) : given;
     const opSeq = ++this.#opSeq;
     if (isOrdinary(key)) this.#write(key, change, waiter, opSeq);
     else this.#writeReserved(key, change, waiter, opSeq);
@@ -474,9 +473,9 @@ function abandoned({ id, request }: Operation, code: Failure["code"], message: s
   return { ...localFailure(code, message), id, applied };
 }
 
-function withAttributesOf(stored: Pick<Entry, "format" | "value">, got: GetReply): Got {
-  const attributes = attributesOf(stored);
-  return attributes === undefined ? got : { ...got, attributes };
+function withAttributesOf(stored: Pick<Entry, "format" | "value" | "version">, got: GetReply): Got {
+  if (!hasMetadata(stored.format, stored.value)) return got;
+  return { ...got, attributes: attributesOf(stored), dataVersion: dataVersionOf(stored) };
 }
 
 function gotOf(entry: Entry | undefined, want: Want): GetReply {

@@ -6,18 +6,23 @@
 // are compared with. The version lies in the value's metadata header, so it travels with repairs and
 // snapshots. A tagged value has that header anyway, and always inherits. Any other inherits only while a
 // cutoff for its key is pending (`pending-cutoffs.ts`), and loses the version with its next write after that.
+//
+// A copied or renamed value has its base under another key, on other nodes. It brings that base's data
+// version along, and keeps it until its next write, whether or not a cutoff is pending.
 
 import type { Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { DATA_VERSIONS } from "../messages/capabilities.ts";
 import type { Content, Entry } from "../messages/values.ts";
 import {
+  copySourceOf,
   dataVersionOf,
   hasMetadata,
   isFromLoader,
   isLoadPlaceholder,
   tagHashesOf,
   withDataVersion,
+  withoutCopyMark,
 } from "../shared/entry-metadata.ts";
 import { isPrepared, isRecordKey, plainEntry } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
@@ -37,16 +42,24 @@ interface Derivation {
   readonly base: Entry | undefined;
 }
 
+interface KeyDerivation extends Derivation {
+  readonly key: string;
+}
+
 /** Returns the entry with the data version that it must inherit, or `entry` itself if it has that. */
 export function derivedEntry(entry: Entry, { slot, base }: Derivation, parts: DerivationParts): Entry {
-  const derived = (isPrepared(entry) ? derivedIntent : derivedValue)(entry, { slot, base }, parts);
+  const derived = (isPrepared(entry) ? derivedIntent : derivedValue)(
+    entry,
+    { key: entry.key, slot, base },
+    parts,
+  );
   return derived === entry ? entry : plainEntry(derived);
 }
 
-function derivedIntent(entry: Entry, { slot, base }: Derivation, parts: DerivationParts): Entry {
+function derivedIntent(entry: Entry, { key, slot, base }: KeyDerivation, parts: DerivationParts): Entry {
   const isWriteBack = base !== undefined && isPrepared(base);
   return mapPrepared(entry, (content) =>
-    derivedValue(content, { slot, base: isWriteBack ? { ...base, ...content } : base }, parts),
+    derivedValue(content, { key, slot, base: isWriteBack ? { ...base, ...content } : base }, parts),
   );
 }
 
@@ -59,12 +72,24 @@ export function evadesCutoff(entry: Entry, slot: Slot, { store, view, cutoffs }:
   return cutoffs.mayCover(slot, entry.key, base === undefined || isPrepared(base) ? 0 : dataVersionOf(base));
 }
 
-function derivedValue<C extends Content>(content: C, { slot, base }: Derivation, parts: DerivationParts): C {
+function derivedValue<C extends Content>(
+  content: C,
+  { key, slot, base }: KeyDerivation,
+  parts: DerivationParts,
+): C {
   const { store, view, cutoffs } = parts;
   const { format, value } = content;
   if (value === undefined || (cutoffs.isEmpty && !hasMetadata(format, value))) return content;
   if (isOwnLoad(content, base) || isLoadPlaceholder(content)) return content;
-  // The value may have been copied from another key, along with its header.
+  const source = copySourceOf(content);
+  if (source !== undefined) {
+    // An invalidation of both keys has overtaken the copy. Others concern only what this key held before.
+    if (store.invalidations.versionFor(key.slice(0, source.sharedLength), format, value) >= source.version)
+      return { ...content, value: undefined, format: 0, expiresAt: 0 };
+    const past = Math.max(pastCutoff(key, content, store), store.clearedVersion(slot));
+    return { ...content, value: withoutCopyMark(value, Math.max(source.version, past + 1)) };
+  }
+  // The value may have been imported, along with its header.
   if (base?.value === undefined) return withDataVersion(content, 0);
   const [tags, inherited] = [tagsIn(content), dataVersionOf(base)];
   const isRemoved = store.cutoffOf(base, store.clearedVersion(slot)) > 0;
@@ -74,9 +99,12 @@ function derivedValue<C extends Content>(content: C, { slot, base }: Derivation,
   const baseTags = tagsIn(base);
   if (isRemoved || tags.every((tag) => baseTags.includes(tag))) return withDataVersion(content, inherited);
   // Past invalidations of an added tag must not remove the value.
-  const { invalidations } = store;
-  const past = Math.max(invalidations.versionFor(base.key, format, value), invalidations.retiredVersion);
-  return withDataVersion(content, Math.max(inherited, past + 1));
+  return withDataVersion(content, Math.max(inherited, pastCutoff(key, content, store) + 1));
+}
+
+/** The newest cutoff of the invalidations that match the value, or may have. */
+function pastCutoff(key: string, { format, value }: Content, { invalidations }: Store): number {
+  return Math.max(invalidations.versionFor(key, format, value), invalidations.retiredVersion);
 }
 
 /** Whether the value has the data version of a load of this key, which it keeps. */

@@ -4,10 +4,12 @@
 
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
+  type CopySource,
   hasMetadata,
   isPinned,
   keptUntil,
   type Metadata,
+  markAsCopy,
   staleMsOf,
   tagHashesOf,
   tagsOf,
@@ -36,9 +38,11 @@ export function attributesOf({ format, value }: Pick<Content, "format" | "value"
 export function withAttributes<Bare extends Content>(
   bare: Bare,
   attributes: Attributes = NO_ATTRIBUTES,
+  source?: CopySource,
 ): Bare {
   if (bare.value === undefined) return bare;
   const value = withMetadata(bare.value, bare.format, { ...attributes, loadMs: 0 });
+  if (source !== undefined) markAsCopy(value, source);
   const stored = { format: VALUE_FORMAT.msgpack, value };
   return { ...bare, ...stored, expiresAt: keptUntil(stored, bare.expiresAt) };
 }

@@ -8,9 +8,9 @@
 //   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x54
 //   6               layout: 1
 //   7               format of the value, plus flags: 128 negative cache entry, 64 load placeholder,
-//                   32 never evicted, 16 pinned by a caller, 8 inherited data version
+//                   32 never evicted, 16 pinned by a caller, 8 inherited data version, 4 copy
 //   8 to 13         staleMs
-//   14 to 17        loadMs
+//   14 to 17        loadMs; for a copy, `CopySource.sharedLength`
 //   18              number of tags
 //   19 and 20       length of the header, from byte 0 on
 //   21 to 28        the data version (`dataVersionOf`), or 0 for the entry's own version
@@ -45,6 +45,18 @@ const EVICTION_EXEMPT = 32;
 const PINNED = 16;
 /** Header flag for a data version that comes from an earlier entry of the key, and not from a load. */
 const INHERITED = 8;
+/** Header flag for a value from another key. The write's coordinator removes it. */
+const COPY = 4;
+/** The size of a header without tags or a long key. */
+export const METADATA_BYTES_MIN = HASHES_AT;
+
+/** What a copied value knows of the entry that it comes from. */
+export interface CopySource {
+  /** That entry's data version. */
+  readonly version: number;
+  /** How many leading characters the two keys have in common. */
+  readonly sharedLength: number;
+}
 
 interface Encoded {
   readonly format: ValueFormat;
@@ -237,6 +249,28 @@ export function withDataVersion<C extends Pick<Entry, "format" | "value">>(conte
   return isEmpty ? bareValue(content) : { ...content, format: VALUE_FORMAT.msgpack, value: bytes };
 }
 
+/** Marks a value with metadata as a copy, in place. */
+export function markAsCopy(value: Uint8Array, { version, sharedLength }: CopySource): void {
+  const view = new DataView(value.buffer, value.byteOffset);
+  value[7]! |= COPY | INHERITED;
+  view.setUint32(14, sharedLength);
+  view.setFloat64(SINCE_AT, version);
+}
+
+/** Reads the mark of {@link markAsCopy}; `undefined` if the value has none. */
+export function copySourceOf({ format, value }: Pick<Entry, "format" | "value">): CopySource | undefined {
+  if (!hasMetadata(format, value) || (value[7]! & COPY) === 0 || sinceOf(value) === 0) return undefined;
+  return { version: sinceOf(value), sharedLength: uint32(value, 14) };
+}
+
+/** Returns the bytes of a marked value without the mark, and with this data version. */
+export function withoutCopyMark(value: Uint8Array, version: number): Uint8Array {
+  const bytes = new Uint8Array(value);
+  markAsCopy(bytes, { version, sharedLength: 0 });
+  bytes[7]! &= ~COPY;
+  return bytes;
+}
+
 function sinceOf(value: Uint8Array): number {
   if (uint32(value, SINCE_AT) === 0) return 0;
   return new DataView(value.buffer, value.byteOffset).getFloat64(SINCE_AT);
@@ -321,7 +355,7 @@ export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: En
   const value = new Uint8Array(headBytes + next.value.length);
   value.set(before.value.subarray(0, headBytes));
   value.set(next.value, headBytes);
-  value[7] = next.format | (before.value[7]! & (EVICTION_EXEMPT | PINNED | INHERITED));
+  value[7] = next.format | (before.value[7]! & (EVICTION_EXEMPT | PINNED | INHERITED | COPY));
   new DataView(value.buffer).setUint32(1, value.length - 6);
   return { format: VALUE_FORMAT.msgpack, value };
 }

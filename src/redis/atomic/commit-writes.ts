@@ -14,8 +14,9 @@ import { isSameAttributes, withAttributes } from "../../core/shared/entry-attrib
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { ask } from "../command-call.ts";
 import type { Services } from "../command-context.ts";
-import type { Attributed, Keyspace } from "../keyspace.ts";
+import type { Keyspace } from "../keyspace.ts";
 import { isOutage } from "../protocol/errors.ts";
+import { type Attributed, storedContent } from "../stored-content.ts";
 import type { KeyView, PendingWrite } from "./transaction-view.ts";
 
 /** Random names to try for a commit record that this node owns. A node outside the ring finds none. */
@@ -52,7 +53,7 @@ export async function commitWrites(
   const [first] = items;
   if (first === undefined) return "written";
   if (items.length === 1) return compareAndSet({ keyspace, services, view }, first);
-  const stored = items.map((item) => (item.attributes ? withAttributes(item, item.attributes) : item));
+  const stored = items.map((item) => storedContent(item.key, item, services.keyspace.view));
   const change = { type: "commit", items: stored } as const;
   const isQuotaExempt = !addsPersistentData(items, view) && services.store()?.eviction === "volatile";
   const fitsMessage = items.length <= TRANSACTION_KEYS_MAX && changeBytes(change) <= services.valueBytesMax;
@@ -77,8 +78,16 @@ function batchStartsOf(items: readonly TransactionItem[], view: CommitPorts["vie
 }
 
 async function compareAndSet({ keyspace, services, view }: CommitPorts, item: Item): Promise<Committed> {
-  const { key, value, format, expiresAt, attributes, condition, ifVersion } = item;
+  const { key, value, format, expiresAt, attributes, source, condition, ifVersion } = item;
   const put = { type: "put", value, format, expiresAt, condition, ifVersion } as const;
+  const copy = source && storedContent(key, { ...put, attributes, source }, services.keyspace.view);
+  if (copy !== undefined && copy.value !== value)
+    return write(keyspace, key, {
+      ...put,
+      value: copy.value,
+      format: copy.format,
+      expiresAt: copy.expiresAt,
+    });
   // Without a header of its own, the value keeps that of the entry that it replaces.
   if (!isSameAttributes(attributes, view.asRead(key)?.attributes))
     return write(keyspace, key, withAttributes(put, attributes));

@@ -4,11 +4,13 @@
 //
 // The commit covers the written keys and the keys under WATCH. Keys that were only read are checked just
 // before the commit, not as part of it, so that transactions that read the same key can commit concurrently.
+// A commit of several batches can take seconds, so it covers those keys too.
 // If some node lacks transaction support, or there are too many keys, only single-key writes can commit.
 //
 // A read-only transaction reads the versions of its keys a second time. If no version has changed, the values
 // are a consistent snapshot.
 
+import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import { OUTLINE } from "../../core/collections/selection.ts";
 import { TRANSACTIONS } from "../../core/messages/capabilities.ts";
 import type { Failure } from "../../core/messages/replies.ts";
@@ -95,9 +97,16 @@ export async function attempt<T>(
   const plan = planGroupDelete(view, writeSet);
   if (plan === undefined || (isGroup && (watched.size > 0 || !canWriteSeveral(services, 0))))
     return { kind: "several" };
+  // Keys that were only read must be checked for changes. Written keys are checked by the commit itself.
+  const others = [...versions.keys()].filter((key) => !writeSet.has(key) && !watched.has(key));
   if (plan.entries.length > 0) {
     const group = groupDelete();
     if (group === undefined) return { kind: "several" };
+    // An index may grow and its missing entries may return meanwhile, which no large flush could outrun.
+    const guards = group.hasBegun ? [] : others.filter((key) => isPlainValue(view, key));
+    const now = await versionsOf(services.keyspace, guards);
+    if (!(now instanceof Map)) return { kind: "failed", failure: now };
+    if (guards.some((key) => now.get(key) !== versions.get(key))) return undefined;
     const ended = await group.run(plan, () => commitRebasing(ports, itemsOf(plan.rest)));
     if (ended !== "written") return ended === "changed" ? undefined : { kind: "failed", failure: ended };
     view.done();
@@ -105,8 +114,6 @@ export async function attempt<T>(
   }
   const isOnlyRead = writeSet.size === 0;
   const skipsValidation = isOnlyRead && round >= READ_ROUNDS_MAX;
-  // Keys that were only read must be checked for changes. Written keys are checked by the commit itself.
-  const others = [...versions.keys()].filter((key) => !writeSet.has(key) && !watched.has(key));
   const toValidate =
     skipsValidation || (isOnlyRead && versions.size <= 1 && watched.size === 0) ? [] : others;
   const onlyWatched = [...watched.keys()].filter((key) => !writeSet.has(key));
@@ -120,7 +127,10 @@ export async function attempt<T>(
   if (toValidate.some((key) => now.get(key) !== versions.get(key))) return undefined;
   if (!isMultiKey && writeSet.size > 1) return { kind: "several" };
   const checks = isMultiKey ? onlyWatched.map((key) => itemOf(key, watched.get(key)!)) : [];
-  const committed = await commitWrites(ports, [...itemsOf(writeSet), ...checks]);
+  const reads = isGroup ? others.map((key) => itemOf(key, versions.get(key)!)) : [];
+  const items = [...itemsOf(writeSet), ...checks];
+  // A prepared key holds up its writers. So the read keys come last, unless the script has had a conflict.
+  const committed = await commitWrites(ports, round === 0 ? items.concat(reads) : reads.concat(items));
   if (committed === "written") {
     view.done();
     return { kind: "done", result };
@@ -132,6 +142,12 @@ export async function attempt<T>(
       ? { kind: "changed" }
       : undefined;
   return { kind: "failed", failure: committed };
+}
+
+/** Whether the key was found, and holds no collection. */
+function isPlainValue(view: KeyView, key: string): boolean {
+  const read = view.asRead(key);
+  return read?.found === true && collectionKindOf(read) === undefined;
 }
 
 /** Stores the tombstones that missing keys need (`confirm-absence.ts`). False if one of them now exists. */

@@ -8,9 +8,10 @@
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { decide } from "../../core/replica/compute-write-effect.ts";
-import type { Answer, Attributed, Got, Keyspace, Waiter, Wanted } from "../keyspace.ts";
+import type { Answer, Got, Keyspace, Waiter, Wanted } from "../keyspace.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES } from "../protocol/values.ts";
+import type { Attributed } from "../stored-content.ts";
 import { CollectionDrafts } from "./collection-drafts.ts";
 
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
@@ -68,7 +69,7 @@ export class KeyView implements Keyspace {
   }
 
   /** The entry that was read under the key, before any write; `undefined` if the key was not read. */
-  asRead(key: string): (PendingWrite & Pick<Entry, "version">) | undefined {
+  asRead(key: string): (PendingWrite & Pick<Got, "found" | "version">) | undefined {
     return this.#read.get(key);
   }
 
@@ -171,6 +172,8 @@ export class KeyView implements Keyspace {
         version,
         expiresAt,
         attributes: found ? attributes : undefined,
+        source: change.source ?? (entry.found ? entry.source : undefined),
+        dataVersion: entry.found ? (entry.dataVersion ?? entry.version) : 0,
       });
     }
     return { kind: "written", id: 0, outcome: decision.outcome };
@@ -179,6 +182,8 @@ export class KeyView implements Keyspace {
 
 const ABSENT = { found: false, format: 0, value: NO_BYTES, expiresAt: 0, attributes: undefined } as const;
 
-function pendingWriteOf({ found, format, value, expiresAt, attributes }: Got): PendingWrite {
-  return found ? { value, format, expiresAt, attributes } : { value: undefined, format: 0, expiresAt: 0 };
+function pendingWriteOf({ found, format, value, expiresAt, attributes, source }: Got): PendingWrite {
+  return found
+    ? { value, format, expiresAt, attributes, source }
+    : { value: undefined, format: 0, expiresAt: 0 };
 }

@@ -6,10 +6,11 @@ import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { METADATA_BYTES_MIN } from "../../core/shared/entry-metadata.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
-import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
+import type { Answer, Got, Keyspace, Waiter } from "../keyspace.ts";
 import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
@@ -175,7 +176,7 @@ function copyTo(kind: CopyKind): KeyHandler {
         // Only entries that the SDK can see have attributes.
         const attributes = databaseOf(target) === 0 && !isLongKey(target) ? found.attributes : undefined;
         const put = { type: "put", value, format, expiresAt, attributes, condition, ifVersion: 0 } as const;
-        keyspace.write(target, put, { settle: written });
+        keyspace.write(target, { ...put, source: sourceOf(source, found, services) }, { settle: written });
       }
     };
     const written = (answer: Answer): void => {
@@ -191,6 +192,17 @@ function copyTo(kind: CopyKind): KeyHandler {
     keyspace.get(source, "entry", { settle });
     return undefined;
   };
+}
+
+/** `undefined` for a value that the same transaction has created, or that has no room for a header. */
+function sourceOf(
+  key: string,
+  found: Got,
+  { valueBytesMax }: { readonly valueBytesMax: number },
+): Got["source"] {
+  if (found.value.length + METADATA_BYTES_MIN > valueBytesMax) return undefined;
+  const version = found.dataVersion ?? found.version;
+  return found.source ?? (version > 0 ? { key, version } : undefined);
 }
 
 const NO_SUCH_KEY = new ErrorReply("ERR no such key");

@@ -5,6 +5,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import { newestOf } from "../../../src/core/invalidation/invalidate-task.ts";
 import { type Change, type Entry, VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { PENDING_MAX } from "../../../src/core/replica/pending-cutoffs.ts";
+import { withAttributes } from "../../../src/core/shared/entry-attributes.ts";
 import { bareValue, withDataVersion, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
@@ -60,6 +61,25 @@ describe.each(["async", "quorum", "all"] as const)("between the steps of a remov
 
     expect(trio.entryIn("b", key)).toMatchObject({ value: undefined, version: version(1_000) });
     expect(trio.entryIn("c", key)).toEqual(trio.entryIn("b", key));
+  });
+
+  test.each([
+    ["is removed by an earlier invalidation of both keys", { sharedLength: 3, isEarlier: true }, undefined],
+    ["is removed by a later one", { sharedLength: 3, isEarlier: false }, undefined],
+    ["stays after an earlier invalidation of only its new key", { sharedLength: 2, isEarlier: true }, "4"],
+  ])("a copy %s", (_name, { sharedLength, isEarlier }, expected) => {
+    const { trio, key } = holding(COUNTER, []);
+    const copy = withAttributes({ ...COUNTER, expiresAt: 0 }, undefined, {
+      version: version(0),
+      sharedLength,
+    });
+
+    for (const id of isEarlier ? ALL : []) trio.node(id).store.invalidate(BY_PREFIX);
+    const id = trio.write(key, { type: "put", ...copy, condition: "absent", ifVersion: 0 }, { write });
+    trio.node("b").store.invalidate(BY_PREFIX);
+
+    expect(trio.reply(id)).toMatchObject({ outcome: true });
+    expect(bareValue(trio.entryIn("b", key)!).value).toEqual(expected && asciiBytes(expected));
   });
 
   test("a plain set stays, even if its value was copied with an old data version", () => {
