@@ -270,6 +270,20 @@ describe("Loader", () => {
     expect([kinds(), stats.aloneTotal]).toEqual([["claim"], 1]);
   });
 
+  test.each([
+    [20, [60]],
+    [30, []],
+  ])(
+    "fetch claims with what is left of the timeout when the read has used %i ms of 30",
+    async (spentMs, left) => {
+      claims = [new CacheError("ERR_TIMEOUT", "No answer")];
+
+      expect(await loader.fetch(plan(async () => 5, { spentMs }))).toBe(5);
+
+      expect(timeouts).toEqual(left);
+    },
+  );
+
   test("stores the plain value at a node that knows no claims", async () => {
     claims = [new CacheError("ERR_UNSUPPORTED", "an earlier build")];
 

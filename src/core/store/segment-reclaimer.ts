@@ -8,7 +8,7 @@
 // - Eviction by S3-FIFO (Yang et al., SOSP 2023): the victim is the oldest segment of the small queue while
 //   that holds over a tenth of both queues, otherwise of the main queue. Used values move to the main queue.
 //   The rest are evicted, and the ghost queue remembers those evicted from the small queue. The queues of
-//   pinned entries and of transactions are only ever compacted.
+//   pinned entries, locks and transactions are only ever compacted.
 //
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 

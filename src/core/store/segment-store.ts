@@ -71,6 +71,7 @@ import {
 import { RecordTable } from "./record-table.ts";
 import {
   FIRST_OFFSET,
+  LOCKS,
   MAIN,
   NONE,
   PINNED,
@@ -324,7 +325,8 @@ export class SegmentStore implements Store {
 
   /** The queue for a value that is exempt from eviction; `undefined` for other values. */
   #unevictablePlaceOf(entry: Entry): Place | undefined {
-    if (this.#isKeptByPolicy(entry) || isEvictionExempt(entry)) return { queue: PINNED, uses: 0 };
+    if (this.#isKeptByPolicy(entry) || isEvictionExempt(entry))
+      return { queue: isLock(entry) ? LOCKS : PINNED, uses: 0 };
     return isUnevictable(entry) ? { queue: TRANSACTIONS, uses: 0 } : undefined;
   }
 
@@ -683,10 +685,20 @@ export class SegmentStore implements Store {
   }
 
   unevictableUsage(): UnevictableUsage {
-    const log = this.#log;
-    const transactionBytes = log.liveBytes(TRANSACTIONS) + INDEX_BYTES * log.liveRecords(TRANSACTIONS);
-    const bytes = transactionBytes + log.liveBytes(PINNED) + INDEX_BYTES * log.liveRecords(PINNED);
-    return { bytesMax: this.#options.bytesMax, bytes, transactionBytes, reservedBytes: this.#reservedBytes };
+    const pinnedBytes = this.#indexedBytes(PINNED);
+    const transactionBytes = this.#indexedBytes(TRANSACTIONS);
+    const bytes = pinnedBytes + transactionBytes + this.#indexedBytes(LOCKS);
+    return {
+      bytesMax: this.#options.bytesMax,
+      bytes,
+      pinnedBytes,
+      transactionBytes,
+      reservedBytes: this.#reservedBytes,
+    };
+  }
+
+  #indexedBytes(queue: Queue): number {
+    return this.#log.liveBytes(queue) + INDEX_BYTES * this.#log.liveRecords(queue);
   }
 
   /** The memory that is free or holds evictable values. */
@@ -703,7 +715,7 @@ export class SegmentStore implements Store {
       bytes: this.#pool.inUse * this.#pool.segmentBytes + this.#reclaimer.ghosts.bytes,
       bytesMax: this.#options.bytesMax,
       reclaimableBytes: this.#log.deadBytes,
-      pinnedBytes: this.#log.liveBytes(PINNED),
+      pinnedBytes: this.#log.liveBytes(PINNED) + this.#log.liveBytes(LOCKS),
       eviction: this.eviction,
       evictionsTotal: this.#evictionsTotal,
       persistentCollectionEvictionsTotal: this.#persistentCollectionEvictionsTotal,
@@ -802,7 +814,7 @@ export class SegmentStore implements Store {
 
   #holdsUnevictable(ref: number): boolean {
     const queue = ref === 0 ? undefined : this.#log.queueOf(ref);
-    return queue === PINNED || queue === TRANSACTIONS;
+    return queue === PINNED || queue === LOCKS || queue === TRANSACTIONS;
   }
 
   /** Makes room for a value that is unevictable or replaces such a one, by `unevictable-budget.ts`. */
@@ -820,7 +832,8 @@ export class SegmentStore implements Store {
 
   /** An overdraft is for gaps and the index. The records must fit, as in any store of this size. */
   #roomFor(kind: StoredKind): number {
-    const liveBytes = this.#log.liveBytes(PINNED) + this.#log.liveBytes(TRANSACTIONS);
+    const log = this.#log;
+    const liveBytes = log.liveBytes(PINNED) + log.liveBytes(LOCKS) + log.liveBytes(TRANSACTIONS);
     const liveBytesMax = (this.#pool.countMax - FREE_MIN / 2) * this.#pool.segmentBytes;
     return Math.min(liveBytesMax - liveBytes, storedRoom(kind, this.unevictableUsage()));
   }

@@ -16,8 +16,12 @@ export const INDEX_BYTES = 20;
 
 /** A coordinator refuses a write that would take the sum beyond this share (`core/quota`). */
 const ADMITTED_SHARES = Object.freeze({ transaction: 0.8, pinned: 0.85, lock: 0.9 });
-/** A store refuses an entry beyond this share. `owed` exceeds 1 because {@link INDEX_BYTES} may be high. */
-const STORED_SHARES = Object.freeze({ pinned: 0.88, transaction: 0.93, lock: 0.93, owed: 1.1 });
+/** A store refuses an entry that would take the sum beyond this share. */
+const STORED_SHARE = 0.93;
+/** The same for pinned entries alone. A limit on the sum would depend on the order of copies. */
+const STORED_PINNED_SHARE = 0.88;
+/** The limit for owed entries. It exceeds 1 because {@link INDEX_BYTES} may be too high. */
+const OWED_SHARE = 1.1;
 /** Transactions are admitted like locks while they take less than this share. */
 const SMALL_TRANSACTIONS_SHARE = 0.02;
 
@@ -25,13 +29,15 @@ const SMALL_TRANSACTIONS_SHARE = 0.02;
 export const OVERDRAFT_SHARE_MAX = 0.25;
 
 export type AdmittedKind = keyof typeof ADMITTED_SHARES;
-export type StoredKind = keyof typeof STORED_SHARES;
+export type StoredKind = AdmittedKind | "owed";
 
 export interface UnevictableUsage {
   /** The store's whole memory. */
   readonly bytesMax: number;
   /** All unevictable records, with {@link INDEX_BYTES} for each. */
   readonly bytes: number;
+  /** The part of `bytes` for pinned entries, without locks. */
+  readonly pinnedBytes: number;
   /** The part of `bytes` for write intents and commit records. */
   readonly transactionBytes: number;
   /** Memory that hints take from the store. */
@@ -48,8 +54,9 @@ export function admittedRoom(kind: AdmittedKind, usage: UnevictableUsage): numbe
 }
 
 /** How many more bytes of this kind the store accepts; may be negative. */
-export function storedRoom(kind: StoredKind, { bytesMax, bytes }: UnevictableUsage): number {
-  return bytesMax * STORED_SHARES[kind] - bytes;
+export function storedRoom(kind: StoredKind, { bytesMax, bytes, pinnedBytes }: UnevictableUsage): number {
+  const room = bytesMax * (kind === "owed" ? OWED_SHARE : STORED_SHARE) - bytes;
+  return kind === "pinned" ? Math.min(room, bytesMax * STORED_PINNED_SHARE - pinnedBytes) : room;
 }
 
 /** A size of the store at which `growth` more bytes of this kind are admitted. */

@@ -63,6 +63,23 @@ describe("LoadLeases", () => {
     expect(version).toBe(placeholder);
   });
 
+  test("claim fails for the holder and its waiters, and says nothing before, when no quorum stores the placeholder", () => {
+    const writes: ((result: "noQuorum", now: Now) => void)[] = [];
+    loads = new LoadLeases({
+      outbox,
+      writePlaceholder: (_key, _now, then) => writes.push(then),
+      find: (_key, now, then) => then({ entry: undefined }, now),
+    });
+    for (const client of [1, 2]) claim(client, 0, { waitMs: 50 });
+
+    loads.tick(at(100));
+    for (const then of writes) then("noQuorum", at(200));
+
+    expect(outbox.take()).toMatchObject(
+      [1, 2].map((client) => ({ client, message: { code: "ERR_NO_QUORUM" } })),
+    );
+  });
+
   test("lets a client take over a load without a new placeholder", () => {
     claim(1, 0);
 
