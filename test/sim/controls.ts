@@ -13,6 +13,7 @@ import { settledEntry } from "../../src/core/replica/write-intents.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
+import { BUDGET_MUTANTS } from "./budget-mutants.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";
 import { COLLECTION_MUTANTS } from "./collection-mutants.ts";
 import { HEAD_MUTANTS } from "./head-mutants.ts";
@@ -649,6 +650,7 @@ export const CONTROLS: readonly Control[] = [
     scenario: "mixed-versions",
     catches: ["applied once", "no acknowledged write lost", "linearizable"],
   },
+  ...BUDGET_MUTANTS,
   ...COLLECTION_MUTANTS,
   ...HEAD_MUTANTS,
   ...LAYOUT_MUTANTS,

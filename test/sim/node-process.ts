@@ -137,6 +137,7 @@ export class NodeProcess implements Endpoint {
   #channels: Channels;
   #clients = new Map<ClientHandle, { connection: Connection; side: SideIndex }>();
   #handles = new Map<number, ClientHandle>();
+  readonly #askers = new Map<ClientHandle, (reply: ClientReply) => void>();
   #nextHandle = 1;
 
   /** @param id The member ID. It differs from `host` for a second process that claims another node's ID. */
@@ -346,6 +347,13 @@ export class NodeProcess implements Endpoint {
     this.loop.accept(() => this.#step({ kind: "client", client: NOBODY, request }));
   }
 
+  /** Makes a request from within the process, as its Redis server does. A crash leaves it unanswered. */
+  ask(request: ClientRequest, then: (reply: ClientReply) => void): void {
+    const client = this.#nextHandle++;
+    this.#askers.set(client, then);
+    this.loop.accept(() => this.#step({ kind: "client", client, request }));
+  }
+
   opened(connection: Connection, side: SideIndex): void {
     this.#accept(connection, side, () => {
       const { endpoint } = connection.sides[side === 0 ? 1 : 0];
@@ -480,6 +488,7 @@ export class NodeProcess implements Endpoint {
       } else if (effect.kind === "reply") {
         const { client, message } = effect;
         this.#env.observer.reply(this, client, message);
+        this.#askers.get(client)?.(message);
         add(`client ${client}`, message, (messages) => this.#reply(client, messages));
       } else if (effect.kind === "publish") {
         for (const [client, { connection }] of this.#clients) {

@@ -26,6 +26,8 @@ const OTHERWISE_UNTESTED = [
   "nearest",
   "watch",
   "large-slot",
+  "batched-commits",
+  "full-budget",
 ];
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 

@@ -13,6 +13,7 @@ import {
 } from "../../src/disk/snapshot-format.ts";
 import { SlotLoader } from "../../src/disk/snapshot-slot-loader.ts";
 import { StoreEncoder } from "../../src/disk/store-encoder.ts";
+import { Violation } from "./violation.ts";
 
 /** The number of slots written per step. With the real slot count, a snapshot takes about 17 steps. */
 const SLOTS_PER_STEP = 1_000;
@@ -78,5 +79,7 @@ export function load({ bytes, wallMs }: Snapshot, store: Store, loadedMs: number
       loader.take(readSlot(header, bytes.subarray(start, start + header.length)));
     at = start + paddedLength(header.length);
   }
+  if (loader.shortage !== undefined)
+    throw new Violation("a node loads its own snapshot", JSON.stringify(loader.shortage));
   return loader.preparedKeys;
 }

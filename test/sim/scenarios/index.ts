@@ -3,6 +3,7 @@
 import type { Scenario } from "../run-seed.ts";
 import { AVAILABILITY_SCENARIOS } from "./availability.ts";
 import { loss, stalls } from "./bad-links.ts";
+import { batchedCommits, fullBudget } from "./budget.ts";
 import { calm } from "./calm.ts";
 import { clockOffset, clockOfPair } from "./clocks.ts";
 import { collections, largeCollections } from "./collections.ts";
@@ -118,6 +119,8 @@ export const SCENARIOS: readonly Scenario[] = [
   ...INVALIDATION_SCENARIOS,
   transfers,
   locks,
+  batchedCommits,
+  fullBudget,
 ];
 
 /** Returns the scenario with this name. @throws {Error} listing the valid names, if there is none */
