@@ -28,6 +28,7 @@ import { encodeKept, type Origin } from "./encode-with-metadata.ts";
 import { LoadStats } from "./load-stats.ts";
 import { Loader } from "./loader.ts";
 import type { Copy, Encoded, LoadedValue, LoadPlan } from "./loader-types.ts";
+import { ReplicaOutages } from "./replica-outages.ts";
 
 interface ReadLimits {
   readonly signal: AbortSignal | undefined;
@@ -48,6 +49,7 @@ const NOTHING: Copy = () => undefined;
 export class ReadThrough {
   readonly #driver: ClientDriver;
   readonly #loader: Loader;
+  readonly #outages: ReplicaOutages;
   /** When each key's last read value expires, by key hash. Past that time, `getOrSet` skips the read. */
   #expiriesMs: Float64Array | undefined;
   readonly stats = new LoadStats();
@@ -63,9 +65,32 @@ export class ReadThrough {
       neverShed: true,
       isSubCall: true,
     });
+    const closing = new AbortController();
+    this.#outages = new ReplicaOutages({
+      nowMs: () => driver.nowMs(),
+      after: (ms, run) => cancelling(setTimeout(run, ms).unref()),
+      replicasOf: (key) => driver.core.view.preferenceList(slotOfKey(key)).join(),
+      probe: async (key) => {
+        const { read, timeoutMs } = driver.options;
+        const askedMs = driver.nowMs();
+        try {
+          await driver.call(
+            { kind: "get", key, want: "exists", read },
+            { ...limits(), signal: closing.signal },
+          );
+          return false;
+        } catch (error) {
+          return isOutage(error) && driver.nowMs() - askedMs >= timeoutMs / 2;
+        }
+      },
+    });
     this.#loader = new Loader({
       call: async (request, timeoutMs) => {
+        const askedMs = driver.nowMs();
         const reply = await driver.call(request, limits(timeoutMs)).catch((error: unknown) => {
+          // A node that refuses a claim at once still serves hits.
+          if (request.kind === "claim" && isOutage(error) && driver.nowMs() - askedMs >= timeoutMs! / 2)
+            void this.#outages.suspect(request.key);
           if (request.kind === "write") traceFailure({ operation: "store", key: request.key }, error);
           throw error;
         });
@@ -87,6 +112,7 @@ export class ReadThrough {
       inFlight: driver.inFlight,
     });
     driver.beforeClose(async () => {
+      closing.abort(closedError());
       await driver.inFlight.drain();
       this.#loader.renewals.abort(closedError());
     });
@@ -101,6 +127,11 @@ export class ReadThrough {
     const read = () => this.#readValue(plan, get);
     inFlight.begin();
     try {
+      const outage = near === undefined ? this.#outages.check(key) : undefined;
+      if (outage !== undefined && (await outage)) {
+        this.stats.read(false);
+        return await this.#loader.fetch({ ...plan, spentMs: plan.timeoutMs }, signal);
+      }
       if (near === undefined && !isQuorum && this.#expectsMiss(key) && !this.#loader.isFetching(key))
         return await this.#loader.fetch({ read, ...plan }, signal);
       const askedMs = near === undefined ? this.#driver.nowMs() : 0;
@@ -175,6 +206,7 @@ export class ReadThrough {
       this.#recordExpiry(key, reply as GetReply);
       return reply as GetReply;
     } catch (error) {
+      if (isOutage(error)) void this.#outages.suspect(key);
       if (error instanceof CacheError && error.code !== "ERR_FORBIDDEN") return error;
       throw error;
     }
@@ -185,6 +217,11 @@ export class ReadThrough {
     const leftMs = freshUntil(reply) - this.#driver.wallMs();
     return leftMs < -Math.log(Math.random()) * loadMsOf(reply.value);
   }
+}
+
+/** Whether a key's replicas have not answered. Without any reachable node, calls fail at once anyway. */
+function isOutage(error: unknown): boolean {
+  return error instanceof CacheError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_NO_QUORUM");
 }
 
 /** A read that was answered leaves half of the timeout, because this process may have caused its delay. */
