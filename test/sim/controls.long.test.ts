@@ -15,6 +15,8 @@ const SEEDS_MAX = 40;
 const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "ageless-commits": 6,
   "early-ack": 2,
+  "refused-aborts": 2,
+  "committed-batches": 2,
   "unordered-async": 3,
   "two-first-replicas": 13,
   "hasty-copies": 12,

@@ -129,10 +129,10 @@ export class PinnedKeys {
     return `v${this.#serial++}`.padEnd(this.#valueBytes);
   }
 
-  #ownRecord({ view, id }: NodeProcess): string {
+  #ownRecord({ ringId, id }: NodeProcess): string {
     for (;;) {
       const key = recordKeyOf(String(this.#serial++));
-      if (view!.ring!.ownerOf(slotOfKey(key)) === id) return key;
+      if (this.#world.rings.get(ringId)!.ownerOf(slotOfKey(key)) === id) return key;
     }
   }
 }
