@@ -77,7 +77,8 @@ describe("ConnectionGate", () => {
     expect(refused).toEqual(["address"]);
   });
 
-  test("tells connections from one port to two servers apart", async () => {
+  // Only Linux lets two sockets bind one local port.
+  test("tells connections from one port to two servers apart", { tags: "linux" }, async () => {
     const { gate, refused, clock } = await setUp();
     const other = createServer();
     gate.attach(other);
