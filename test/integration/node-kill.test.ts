@@ -1,5 +1,4 @@
 // The real cluster of `npm test`. availability.long.test.ts has more faults, load and the default timeout.
-// @module-tag posix
 
 import { expect, test } from "vitest";
 import { startCluster } from "../../src/testing/index.ts";
