@@ -27,7 +27,10 @@ import { BATCH_SEQ_MIN } from "../store/entry.ts";
 import type { CommitParticipant, OwnReply, OwnRequest } from "../transactions/commit-participant.ts";
 import { FastPathHandler } from "../write/fast-path-handler.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
+import { WriteResponder } from "./write-responder.ts";
 import { WriteRouter } from "./write-router.ts";
+import { WriteRunner } from "./write-runner.ts";
+import { WriteValidator } from "./write-validator.ts";
 
 export class Coordinator {
   readonly #context: TaskContext;
@@ -37,7 +40,10 @@ export class Coordinator {
   readonly reads: Reads;
   readonly removals: BulkRemovals;
   readonly direct: FastPathHandler;
-  readonly #writes: WriteRouter;
+  readonly #router: WriteRouter;
+  readonly #validator: WriteValidator;
+  readonly #responder: WriteResponder;
+  readonly #runner: WriteRunner;
 
   constructor(
     parts: Omit<TaskContext, "register" | "wake" | "forget" | "repair" | "isBehind"> & {
@@ -60,15 +66,23 @@ export class Coordinator {
     const replies = new Replies(outbox);
     this.#forwards = new RequestForwarding({ view, outbox, replies, nextId, requestMsMax });
     this.#requestContext = new RequestContext(this.#context, state, replies, this.#forwards);
-    this.#writes = new WriteRouter({
+    this.#runner = new WriteRunner({
       requestContext: this.#requestContext,
-      forwards: this.#forwards,
       transactions: parts.transactions,
       call: (...own) => this.call(...own),
     });
+    this.#validator = new WriteValidator(this.#requestContext, this.#runner.preparing);
+    this.#responder = new WriteResponder(this.#requestContext, this.#runner);
+    this.#router = new WriteRouter({
+      requestContext: this.#requestContext,
+      forwards: this.#forwards,
+      validator: this.#validator,
+      responder: this.#responder,
+      runner: this.#runner,
+    });
     this.reads = new Reads(this.#requestContext);
     this.removals = new BulkRemovals(this.#requestContext);
-    this.direct = new FastPathHandler(this.#requestContext, (key) => this.#writes.isChanging(key));
+    this.direct = new FastPathHandler(this.#requestContext, (key) => this.#runner.isChanging(key));
   }
 
   /** Requests in flight, including forwarded ones. */
@@ -77,11 +91,11 @@ export class Coordinator {
   }
 
   withholdLocks(lostMs: number): void {
-    this.#writes.locksLostMs = Math.floor(lostMs);
+    this.#validator.locksLostMs = Math.floor(lostMs);
   }
 
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
-    this.#writes.write(request, replyTo, isForwarded, now);
+    this.#router.write(request, replyTo, isForwarded, now);
   }
 
   /** Runs a get or write that this node itself needs. Calls `then` after the current input is handled. */
@@ -110,14 +124,14 @@ export class Coordinator {
   }
 
   writePlaceholder(key: string, now: Now, then: (result: PlaceholderResult, now: Now) => void): void {
-    writeLoadPlaceholder({ requestContext: this.#requestContext, writes: this.#writes }, key, now, then);
+    writeLoadPlaceholder({ requestContext: this.#requestContext, writes: this.#runner }, key, now, then);
   }
 
   /** Starts the reads and writes that were queued while the node handled the current input. */
   flush(now: Now): void {
     this.reads.suspects.flush(now);
     this.reads.confirmations.flush(now);
-    do this.#writes.flush(now);
+    do this.#runner.flush(now);
     while (this.#requestContext.replies.flush(now) || this.#context.quota.flush(now));
   }
 
@@ -191,14 +205,14 @@ export class Coordinator {
   }
 
   ringChanged(now: Now): void {
-    this.#writes.ringChanged(now);
+    this.#responder.ringChanged(now);
     this.#tasks.ringChanged(now);
   }
 
   tick(now: Now): void {
     this.#tasks.tick(now);
     this.#forwards.tick(now);
-    this.#writes.tick(now);
+    this.#runner.tick(now);
   }
 
   /**
@@ -212,6 +226,6 @@ export class Coordinator {
   }
 
   deadline(): number {
-    return Math.min(this.#tasks.deadline(), this.#writes.deadline(), this.reads.confirmations.deadline());
+    return Math.min(this.#tasks.deadline(), this.#runner.deadline(), this.reads.confirmations.deadline());
   }
 }

@@ -11,7 +11,7 @@ import type { Now } from "../state-machine.ts";
 import { BATCH_SEQ_MIN } from "../store/entry.ts";
 import { isSameValue } from "../write/no-paxos/retry-deduplication.ts";
 import type { WriteResult } from "../write/write-result.ts";
-import type { WriteRouter } from "./write-router.ts";
+import type { WriteRunner } from "./write-runner.ts";
 
 /** How long a placeholder stays under a key that a client is loading. A slower load is not stored. */
 const LOAD_MS_MAX = 600_000;
@@ -21,7 +21,7 @@ const LOAD_MS_MAX = 600_000;
  * placeholder's version, or with the reason why there is none.
  */
 export function writeLoadPlaceholder(
-  { requestContext, writes }: { readonly requestContext: RequestContext; readonly writes: WriteRouter },
+  { requestContext, writes }: { readonly requestContext: RequestContext; readonly writes: WriteRunner },
   key: string,
   now: Now,
   then: (result: PlaceholderResult, now: Now) => void,

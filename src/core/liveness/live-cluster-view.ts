@@ -1,32 +1,27 @@
 // This node's view of the cluster: derives the current ring and the planned next ring from member records.
 //
-//   records --> ring      members, weights and zones: the same records give the same ring on every node
+//   records --> ring      members, weights and zones (derived-rings.ts)
 //   records --> plan      members about to join or leave, and the resulting ring (ring-change.ts)
 //   records --> changes   members that died or restarted
 //
 // This file does not act on a change. It notifies a listener, in the same step in which the records changed.
 // Replication queries the cluster through `ClusterView`.
 
-import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
-import type { Prng } from "../../base/prng.ts";
 import { type ClusterView, majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
-import type { EvictionPace } from "../membership/member-evictor.ts";
-import { Membership } from "../membership/membership.ts";
+import type { Membership } from "../membership/membership.ts";
 import { hasEnded } from "../membership/namesake.ts";
 import { isAwaited, isOut } from "../membership/record-merge.ts";
-import { IS_WARM, MERGE, RECOVERY, ZONE_GROUPS } from "../messages/capabilities.ts";
-import { configuredPlace, isInRing, type MemberRecord } from "../messages/members.ts";
-import type { NodeCoreOptions } from "../options.ts";
+import { MERGE, RECOVERY, ZONE_GROUPS } from "../messages/capabilities.ts";
+import { isInRing, type MemberRecord } from "../messages/members.ts";
 import { hasMajority, planOf, type RingPlan } from "../rebalance/ring-change.ts";
-import { isMachineZone } from "../ring/fault-domains.ts";
-import { rememberByLists } from "../ring/memoize-list-pairs.ts";
-import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters } from "../ring/ring.ts";
-import type { FormerMember } from "../shared/warm-start.ts";
+import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
-import type { Heartbeats } from "./heartbeats.ts";
+import { DerivedRings, type DerivedRingsParts } from "./derived-rings.ts";
+import { MemberCapabilities } from "./member-capabilities.ts";
+import { type Boot, MembershipBoots, type MembershipBootsParts, type Rejoin } from "./membership-boots.ts";
 
 /**
  * If too many replicas of a hash slot restart at once, they may empty the slot, since the surviving copies
@@ -35,24 +30,9 @@ import type { Heartbeats } from "./heartbeats.ts";
  */
 const CLEAR_SPREAD_MS = 10_000;
 
-/** An evicted node rejoins by dialling at most this many addresses from its old member table. */
-const SEEDS_MAX = 16;
-const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);
-
-export interface LiveClusterViewParts {
-  readonly options: NodeCoreOptions;
-  readonly hashes: Hashes;
-  readonly prng: Prng;
-  readonly heartbeats: Heartbeats;
+export interface LiveClusterViewParts extends DerivedRingsParts, MembershipBootsParts {
   readonly slots: SlotStates;
-  /** The ring members listed in this node's snapshot; empty without a snapshot. */
-  formerMembers(): readonly FormerMember[];
-  /** Whether the cluster has lost its majority, so that no member may be evicted until it has recovered. */
-  isAwaitingRecovery(): boolean;
-  /** Whether the cluster has restarted from snapshots, and still keeps its former members' places. */
-  isAwaitingFormerMembers(): boolean;
   isRestoreWindowOpen(): boolean;
-  isIdle(): boolean;
 }
 
 /** Receives membership and ring changes synchronously, in the order of these methods. */
@@ -84,106 +64,80 @@ export interface PlannedChange {
   readonly records: readonly MemberRecord[];
 }
 
-interface Boot {
-  readonly generation: number;
-  readonly seeds: readonly string[];
-  readonly place: { readonly zone: string; readonly weight: number };
-  readonly outGeneration?: number;
-  readonly namesake?: MemberRecord;
-}
-
-/** Owns the membership, the current and planned rings, and the members' capabilities. */
+/** Answers questions about members and rings, and tells its listener when they change. */
 export class LiveClusterView implements ClusterView {
   readonly self: MemberId;
   readonly #parts: LiveClusterViewParts;
   readonly #listener: ClusterListener;
-  #membership: Membership;
-  /** The generation in this node's handshakes: that of its start, or of taking its name back. */
-  #linkGeneration: number;
-  /** The addresses that this node dials while it stands by for a namesake. */
-  #standbySeeds: readonly string[] = [];
-  #ring: Ring | undefined;
-  #previousRing: Ring | undefined;
-  #olderRingId: RingId | undefined;
-  /** Set by {@link resumeJoin}, until the next ring. */
-  #ringBeforeJoin: Ring | undefined;
+  readonly #boots: MembershipBoots;
+  readonly #rings: DerivedRings;
+  readonly #capabilities: MemberCapabilities;
   /** Whether to stay connected to members that just left. They may know if a retried write was applied. */
   #needsFormers = false;
   /** Members that restarted recently. Each stays here until some time after it has recopied its data. */
   readonly #restartedUntilMs = new Map<MemberId, number>();
-
-  #plan: RingPlan | undefined;
-  #plannedRing: Ring | undefined;
-  #newcomers = newcomersUnder(undefined);
   /** Whether the plan was made with zone groups. */
   #hasZoneGroups = true;
   #viewVersion = -1;
   #hasTable = false;
   #isSettled = false;
-  #isFounder: boolean;
   #seen = new Map<MemberId, MemberRecord>();
-  /** The features that each member announced in its handshake; `"all"` if it has all of this node's. */
-  readonly #capabilities = new Map<MemberId, readonly string[] | "all">();
-  /** Per capability: the members that lack it. A cache, cleared when the ring or a connection changes. */
-  readonly #lacking = new Map<string, readonly MemberId[]>();
-  readonly #canAll = new Map<string, boolean>();
 
   constructor(parts: LiveClusterViewParts, listener: ClusterListener, now: Now) {
-    const { id, generation, seeds } = parts.options;
-    this.self = id;
-    this.#linkGeneration = generation;
+    this.self = parts.options.id;
     this.#parts = parts;
     this.#listener = listener;
-    this.#isFounder = parts.options.genesisId !== "";
-    this.#membership = this.#newMembership({ generation, seeds, place: parts.options }, now);
+    this.#rings = new DerivedRings(parts);
+    this.#capabilities = new MemberCapabilities(this.self, () => this.ringMemberIds());
+    this.#boots = new MembershipBoots(parts, this, now);
   }
 
   /** The membership state machine. It is replaced when this node rejoins after an eviction. */
   get membership(): Membership {
-    return this.#membership;
+    return this.#boots.membership;
   }
 
   get own(): MemberRecord {
-    return this.#membership.self;
+    return this.membership.self;
   }
 
   get linkGeneration(): number {
-    return this.#linkGeneration;
+    return this.#boots.linkGeneration;
   }
 
   get ring(): Ring | undefined {
-    return this.#ring;
+    return this.#rings.current;
   }
 
   get previousRing(): Ring | undefined {
-    return this.#previousRing;
+    return this.#rings.previous;
   }
 
   get olderRingId(): RingId | undefined {
-    return this.#olderRingId;
+    return this.#rings.olderId;
   }
 
   get ringId(): RingId | "" {
-    return this.#ring?.id ?? "";
+    return this.#rings.current?.id ?? "";
   }
 
   /** The pending ring change, for which members are copying slots in advance. */
   get plan(): RingPlan | undefined {
-    return this.#plan;
+    return this.#rings.plan;
   }
 
   get plannedRing(): Ring | undefined {
-    return this.#plannedRing;
+    return this.#rings.planned;
   }
 
   get plannedChange(): PlannedChange | undefined {
-    const [from, to] = [this.#ring, this.#plannedRing];
-    return from && to && { from, to, records: this.#membership.records() };
+    const [from, to] = [this.#rings.current, this.#rings.planned];
+    return from && to && { from, to, records: this.membership.records() };
   }
 
   /** The id of the ring that the pending change will produce; "" if no change is pending. */
   get plannedRingId(): RingId | "" {
-    return this.#plannedRing?.id ?? "";
+    return this.#rings.planned?.id ?? "";
   }
 
   /** The member table's version at the last refresh. */
@@ -193,7 +147,7 @@ export class LiveClusterView implements ClusterView {
 
   /** Whether this process bootstrapped a brand-new cluster, so that it has no replica to copy from. */
   get isFounder(): boolean {
-    return this.#isFounder && this.#parts.formerMembers().every(({ id }) => id === this.self);
+    return this.#boots.isFounder && this.#parts.formerMembers().every(({ id }) => id === this.self);
   }
 
   get isSettled(): boolean {
@@ -206,7 +160,7 @@ export class LiveClusterView implements ClusterView {
 
   isUsable(member: MemberId): boolean {
     if (member === this.self) return true;
-    return this.#membership.get(member)?.liveness !== "dead" && this.#parts.heartbeats.isReachable(member);
+    return this.membership.get(member)?.liveness !== "dead" && this.#parts.heartbeats.isReachable(member);
   }
 
   mayBeBypassed(slot: Slot): boolean {
@@ -214,14 +168,14 @@ export class LiveClusterView implements ClusterView {
     if (replicas.length <= majorityOf(replicas.length)) return false;
     for (const member of replicas) {
       if (member === this.self || this.#parts.heartbeats.isReachable(member)) continue;
-      if (this.#membership.get(member)?.liveness !== "dead" && !this.#membership.isRefusing(member))
+      if (this.membership.get(member)?.liveness !== "dead" && !this.membership.isRefusing(member))
         return true;
     }
     return false;
   }
 
   hasEnded(member: MemberId): boolean {
-    return this.#membership.isRefusing(member) && this.#membership.get(member)?.liveness === "dead";
+    return this.membership.isRefusing(member) && this.membership.get(member)?.liveness === "dead";
   }
 
   isResponsive(member: MemberId): boolean {
@@ -229,28 +183,26 @@ export class LiveClusterView implements ClusterView {
   }
 
   mayBeInSync(member: MemberId): boolean {
-    const state = this.#membership.get(member)?.ringState;
+    const state = this.membership.get(member)?.ringState;
     return state === "active" || state === "leaving";
   }
 
   isMember(member: MemberId): boolean {
-    const state = this.#membership.get(member)?.ringState;
+    const state = this.membership.get(member)?.ringState;
     return state !== undefined && isInRing(state);
   }
 
   isCondemned(member: MemberId): boolean {
-    const record = this.#membership.get(member);
+    const record = this.membership.get(member);
     return record?.ringState === "condemned" && record.liveness === "dead";
   }
 
   hasLeft(member: MemberId): boolean {
-    return this.#membership.get(member)?.ringState === "left";
+    return this.membership.get(member)?.ringState === "left";
   }
 
   newcomers(slot: Slot): readonly MemberId[] {
-    const planned = this.#plannedRing?.preferenceList(slot);
-    if (planned === undefined) return NO_MEMBERS;
-    return this.#newcomers(planned, this.#ring?.preferenceList(slot) ?? NO_MEMBERS);
+    return this.#rings.newcomers(slot);
   }
 
   toPeerMono(member: MemberId, monoMs: number): number {
@@ -258,54 +210,38 @@ export class LiveClusterView implements ClusterView {
   }
 
   lacking(capability: string): readonly MemberId[] {
-    let lacking = this.#lacking.get(capability);
-    if (lacking === undefined) {
-      lacking = this.ringMemberIds().filter((member) => {
-        const known = member === this.self ? "all" : this.#capabilities.get(member);
-        return known !== "all" && known?.includes(capability) !== true;
-      });
-      this.#lacking.set(capability, lacking);
-    }
-    return lacking;
+    return this.#capabilities.lacking(capability);
   }
 
   allSupport(capability: string): boolean {
-    let canAll = this.#canAll.get(capability);
-    if (canAll === undefined) {
-      canAll = this.ringMemberIds().every((member) => this.can(member, capability));
-      this.#canAll.set(capability, canAll);
-    }
-    return canAll;
+    return this.#capabilities.allSupport(capability);
   }
 
   can(member: MemberId, capability: string): boolean {
-    const known = this.#capabilities.get(member);
-    return known === undefined || known === "all" || known.includes(capability);
+    return this.#capabilities.can(member, capability);
   }
 
   /** Records the capabilities that a member sent when a data link opened. */
   introduced(member: MemberId, capabilities: readonly string[] | "all"): void {
     this.#capabilities.set(member, capabilities);
-    this.#forgetAnswers();
+    this.#reviewZoneGroups();
   }
 
   /** The last data link to the member closed. A ring member's capabilities are kept, since it may return. */
   parted(member: MemberId): void {
     if (this.isMember(member)) return;
     this.#capabilities.delete(member);
-    this.#forgetAnswers();
+    this.#reviewZoneGroups();
   }
 
-  #forgetAnswers(): void {
-    this.#lacking.clear();
-    this.#canAll.clear();
+  #reviewZoneGroups(): void {
     // No record need change after the last member's upgrade, so make the next refresh plan again.
     if (this.#hasZoneGroups !== this.#canGroupZones()) this.#viewVersion = -1;
   }
 
   /** Whether all nodes that must agree on the plan can group zones: joining ones too, but no dead ones. */
   #canGroupZones(): boolean {
-    return this.#membership
+    return this.membership
       .records()
       .every(
         ({ id, liveness, ringState }) => liveness === "dead" || isOut(ringState) || this.can(id, ZONE_GROUPS),
@@ -314,25 +250,25 @@ export class LiveClusterView implements ClusterView {
 
   /** Whether the member is suspect or dead, and its data link does not answer either. */
   isMissing(member: MemberId): boolean {
-    return this.#membership.get(member)?.liveness !== "alive" && !this.isUsable(member);
+    return this.membership.get(member)?.liveness !== "alive" && !this.isUsable(member);
   }
 
   /** Whether the member is reachable and has all the data that the current ring assigns to it. */
   isHealthy(member: MemberId): boolean {
-    const record = this.#membership.get(member);
+    const record = this.membership.get(member);
     return record?.ringState === "active" && record.settledRingId === this.ringId && this.isUsable(member);
   }
 
   /** Whether a majority of the ring answers, so that the ring can change. */
   hasMajority(): boolean {
-    const records = this.#membership.records();
-    const isGone = (member: MemberId) => this.#membership.isGone(member);
+    const records = this.membership.records();
+    const isGone = (member: MemberId) => this.membership.isGone(member);
     return hasMajority({ records, isGone, isReachable: (member) => this.isResponsive(member) });
   }
 
   /** The reachable nodes that are waiting to join the ring. */
   newcomerIds(): readonly MemberId[] {
-    const records = this.#membership.records();
+    const records = this.membership.records();
     return records.flatMap(({ id, ringState }) => (ringState === "joining" && this.isUsable(id) ? [id] : []));
   }
 
@@ -342,7 +278,7 @@ export class LiveClusterView implements ClusterView {
 
   mayBeClearedElsewhere(slot: Slot): boolean {
     if (this.#restartedUntilMs.size === 0) return false;
-    const list = this.#ring?.preferenceList(slot) ?? [];
+    const list = this.#rings.current?.preferenceList(slot) ?? [];
     return list.filter((id) => this.#restartedUntilMs.has(id)).length >= sourcesNeeded(list.length);
   }
 
@@ -351,8 +287,8 @@ export class LiveClusterView implements ClusterView {
    * memory. With one replica, each node is all the nodes that its keys have.
    */
   get isFullRestart(): boolean {
-    const membership = this.#membership;
-    if (this.#ring === undefined || this.mayBeInSync(this.self)) return false;
+    const membership = this.membership;
+    if (this.#rings.current === undefined || this.mayBeInSync(this.self)) return false;
     if (this.#parts.options.replicas === 1 || membership.wasAwaited || membership.records().some(isAwaited))
       return true;
     // After a blue-green switch all members are new too, but the old ones still have the data.
@@ -362,31 +298,31 @@ export class LiveClusterView implements ClusterView {
 
   /** Whether a ring member is known to have loaded a snapshot. */
   get isAnyWarm(): boolean {
-    return this.ringMemberIds().some((id) => this.#capabilities.get(id)?.includes(IS_WARM) === true);
+    return this.#capabilities.isAnyWarm;
   }
 
   ringMemberIds(): readonly MemberId[] {
-    return this.#ring?.members.map(({ id }) => id) ?? NO_MEMBERS;
+    return this.#rings.memberIds();
   }
 
   /** Recomputes the rings if records have changed, and notifies the listener. */
   refresh(now: Now): void {
-    const { viewVersion, hasTable, namesake } = this.#membership;
+    const { viewVersion, hasTable, namesake } = this.membership;
     if (namesake !== undefined && (hasTable || hasEnded(namesake))) {
-      this.#followNamesake(namesake, now);
+      this.#renew(this.#boots.prepareForNamesake(namesake, now), now);
       return;
     }
     if (viewVersion === this.#viewVersion && hasTable === this.#hasTable) return;
     this.#viewVersion = viewVersion;
     this.#hasTable = hasTable;
     this.#listener.recordsChanged();
-    const records = this.#membership.records();
+    const records = this.membership.records();
     if (this.own.ringState === "evicted") {
       this.startOver(now);
       return;
     }
     this.#parts.heartbeats.track(this.#idsToReach(records));
-    const ringBefore = this.#ring;
+    const ringBefore = this.#rings.current;
     if (hasTable) {
       this.#adoptRing(records, now);
       this.#planRing(records, now);
@@ -403,19 +339,18 @@ export class LiveClusterView implements ClusterView {
     const { slots, heartbeats } = this.#parts;
     if (this.#isSettled) slots.settledMs = Math.min(slots.settledMs, now.monoMs);
     for (const [id, untilMs] of this.#restartedUntilMs) {
-      if (this.#ring?.has(id) && !this.mayBeInSync(id))
+      if (this.#rings.current?.has(id) && !this.mayBeInSync(id))
         this.#restartedUntilMs.set(id, now.monoMs + CLEAR_SPREAD_MS);
       else if (now.monoMs >= untilMs) this.#restartedUntilMs.delete(id);
     }
     if (!this.#needsFormers || now.monoMs - slots.settledMs < RETRY_WINDOW_MS) return;
     this.#needsFormers = false;
-    heartbeats.track(this.#idsToReach(this.#membership.records()));
+    heartbeats.track(this.#idsToReach(this.membership.records()));
   }
 
   /** Resets the member table, in order to found a cluster or to look for one at `seeds`. */
   begin(now: Now, as: { readonly isFounder: boolean; readonly seeds: readonly string[] }): void {
-    this.#isFounder = as.isFounder;
-    this.#renew({ ...as, generation: this.own.generation, place: configuredPlace(this.own) }, now);
+    this.#renew(this.#boots.prepareBegin(as), now);
   }
 
   /**
@@ -423,7 +358,7 @@ export class LiveClusterView implements ClusterView {
    * meanwhile, it must copy its slots from their replicas in that ring, which a restarted member would not.
    */
   resumeJoin(ring: Ring | undefined): void {
-    this.#ringBeforeJoin = ring;
+    this.#rings.resumeJoin(ring);
   }
 
   /**
@@ -431,136 +366,48 @@ export class LiveClusterView implements ClusterView {
    * a new cluster, or by joining the one at `seed`. An evicted node keeps its data until it is back in the
    * ring, because it may hold the last copy of an acknowledged write.
    */
-  startOver(now: Now, as: { readonly isFounder?: boolean; readonly seed?: string } = {}): void {
-    const addresses = this.#memberAddresses();
-    const outGeneration = this.own.generation;
-    const place = configuredPlace(this.own);
-    const generation = Math.max(outGeneration + 1, Math.floor(now.wallMs));
-    const seeds = [...(as.seed === undefined ? [] : [as.seed]), ...this.#parts.options.seeds, ...addresses];
-    this.#isFounder = as.isFounder ?? false;
-    this.#renew({ generation, seeds, place, outGeneration: as.seed === undefined ? outGeneration : 0 }, now);
-  }
-
-  /** Stands by while a later process has this node's name, and restarts when that process has ended. */
-  #followNamesake(namesake: MemberRecord, now: Now): void {
-    if (this.#membership.hasTable) this.#standbySeeds = this.#memberAddresses();
-    const { generation } = this.own;
-    const boot = {
-      seeds: [...this.#parts.options.seeds, ...this.#standbySeeds],
-      place: configuredPlace(this.own),
-    };
-    this.#isFounder = false;
-    if (hasEnded(namesake)) {
-      this.#linkGeneration = Math.max(namesake.generation + 1, Math.floor(now.wallMs));
-      this.#renew({ ...boot, generation: this.#linkGeneration, outGeneration: generation }, now);
-    } else {
-      this.#renew({ ...boot, generation, namesake }, now);
-    }
-  }
-
-  #memberAddresses(): readonly string[] {
-    const others = this.#membership
-      .records()
-      .filter(({ id, ringState }) => id !== this.self && ringState !== "left");
-    return others.map(({ address }) => address).slice(0, SEEDS_MAX);
+  startOver(now: Now, as: Rejoin = {}): void {
+    this.#renew(this.#boots.prepareRejoin(as, now), now);
   }
 
   #renew(boot: Boot, now: Now): void {
     this.#parts.slots.reset();
-    this.#ring = undefined;
-    this.#forgetAnswers();
-    this.#previousRing = undefined;
-    this.#olderRingId = undefined;
-    this.#ringBeforeJoin = undefined;
+    this.#rings.reset();
+    this.#capabilities.forgetAnswers();
+    this.#reviewZoneGroups();
     this.#seen = new Map();
     this.#listener.ringForgotten(now);
-    this.#membership = this.#newMembership(boot, now);
+    this.#boots.start(boot, now);
     this.#viewVersion = -1;
     this.refresh(now);
   }
 
-  #newMembership(boot: Boot, now: Now): Membership {
-    const { options, heartbeats, prng } = this.#parts;
-    const { generation, seeds, place, namesake, outGeneration = 0 } = boot;
-    const { weight } = place;
-    const formerMembers = this.#isFounder ? this.#parts.formerMembers() : [];
-    // Default to one zone per machine only in a new cluster. In an existing one, new zones would move data.
-    const isNewCluster = this.#isFounder && outGeneration === 0;
-    const hasMachineZones = isNewCluster && formerMembers.every(({ zone }) => isMachineZone(zone));
-    const zone = place.zone === "" && hasMachineZones ? options.machineZone : place.zone;
-    const { id, address, membership, replicas } = options;
-    return new Membership(
-      {
-        self: { id, address, zone, weight, generation },
-        seeds,
-        startsInRing: this.#isFounder,
-        formerMembers,
-        outGeneration,
-        namesake,
-        options: membership,
-        replicas,
-        condemns: true,
-        isReachable: (member) => heartbeats.answers(member),
-        areAllHeard: (nowMs) => this.#parts.isIdle() && heartbeats.areAllHeard(nowMs),
-        ringId: () => this.ringId,
-        evictionPace: () => this.#evictionPace(),
-      },
-      prng.fork("membership"),
-      now,
-    );
-  }
-
-  #evictionPace(): EvictionPace {
-    if (this.#parts.isAwaitingRecovery()) return "paused";
-    if (this.#parts.isAwaitingFormerMembers() && this.#membership.records().some(isAwaited)) {
-      mark("eviction waits for snapshots");
-      return "paused";
-    }
-    return this.allSupport(RECOVERY) ? "prompt" : "delayed";
-  }
-
   #adoptRing(records: readonly MemberRecord[], now: Now): void {
-    const ring = this.#ringOf(records.filter(({ ringState }) => isInRing(ringState)));
-    if (ring === undefined || ring.id === this.#ring?.id) return;
-    this.#olderRingId = this.#previousRing?.id === ring.id ? undefined : this.#previousRing?.id;
-    this.#previousRing = this.#ring ?? (ring.has(this.self) ? this.#ringBeforeJoin : undefined);
-    this.#ringBeforeJoin = undefined;
+    const ring = this.#rings.adopt(records);
+    if (ring === undefined) return;
     this.#needsFormers = true;
-
-    this.#ring = ring;
-    this.#forgetAnswers();
-    this.#listener.ringChanged(ring, this.#previousRing, now);
+    this.#capabilities.forgetAnswers();
+    this.#reviewZoneGroups();
+    this.#listener.ringChanged(ring, this.#rings.previous, now);
   }
 
   /** Computes the ring that the pending change would produce, so that its members can copy slots early. */
   #planRing(records: readonly MemberRecord[], now: Now): void {
     const { replicas } = this.#parts.options;
     this.#hasZoneGroups = this.#canGroupZones();
-    this.#plan =
-      this.#ring === undefined
+    const plan =
+      this.#rings.current === undefined
         ? undefined
-        : planOf(records, replicas, this.#ring.id, {
+        : planOf(records, replicas, this.#rings.current.id, {
             isGradual: this.allSupport(RECOVERY),
             hasProbation: this.allSupport(MERGE),
             hasZoneGroups: this.#hasZoneGroups,
           });
-    this.#plannedRing = this.#plan === undefined ? undefined : this.#ringOf(this.#plan.members);
-    this.#newcomers = newcomersUnder(this.#plan);
-    const isMember = this.#plannedRing?.has(this.self) === true;
+    this.#rings.setPlan(plan);
+    const isMember = this.#rings.planned?.has(this.self) === true;
     // A new node whose turn comes in a later change goes on with the copy that it has begun.
-    if (!isMember && this.#plan !== undefined && this.own.ringState === "joining") return;
-    this.#listener.ringPlanned(isMember ? this.#plannedRing : undefined, now);
-  }
-
-  /** Builds or reuses the ring of these members; `undefined` if there are none or more than the limit. */
-  #ringOf(records: readonly MemberRecord[]): Ring | undefined {
-    if (records.length === 0 || records.length > RING_MEMBERS_MAX) return undefined;
-    const members: readonly RingMember[] = records.map(({ id, weight, zone }) => ({ id, weight, zone }));
-    const { hashes, options } = this.#parts;
-    const parameters = ringParameters(options.replicas);
-    const id = computeRingId(members, parameters, hashes);
-    const known = [this.#ring, this.#plannedRing].find((ring) => ring?.id === id);
-    return known ?? Ring.build(members, parameters, hashes);
+    if (!isMember && this.#rings.plan !== undefined && this.own.ringState === "joining") return;
+    this.#listener.ringPlanned(isMember ? this.#rings.planned : undefined, now);
   }
 
   #noteChanges(records: readonly MemberRecord[], ringBefore: Ring | undefined, now: Now): void {
@@ -593,13 +440,4 @@ export class LiveClusterView implements ClusterView {
       .filter((record) => needsLeavers || !hasLeft(record))
       .map(({ id }) => id);
   }
-}
-
-/** Returns a memoized function from a slot's planned and present replicas to the members that pre-copy it. */
-function newcomersUnder(
-  plan: RingPlan | undefined,
-): (planned: readonly MemberId[], present: readonly MemberId[]) => readonly MemberId[] {
-  return rememberByLists((planned, present) =>
-    planned.filter((member) => !present.includes(member)).concat(plan?.following ?? NO_MEMBERS),
-  );
 }

@@ -38,6 +38,11 @@ export const FORGOTTEN: WriteFailure = Object.freeze({
   elsewhere: false,
 });
 
+/** The failure for a write whose deadline expired before it started. */
+export const TOO_LATE: WriteFailure = Object.freeze(
+  failure("ERR_TIMEOUT", "Write deadline expired while the request was queued", false),
+);
+
 /**
  * Builds an error that lets the client retry on another node. If `mayBeStored` is true, the error's code is
  * `ERR_TIMEOUT` instead of `code`.

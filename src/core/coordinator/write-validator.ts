@@ -1,0 +1,109 @@
+// The checks that a write must pass before it is routed. A rejected write has had no effect on this node.
+
+import type { ErrorCode } from "../../base/errors.ts";
+import { slotOfKey } from "../../base/hash.ts";
+import { WRITE_REQUIREMENTS } from "../compatibility/write-requirements.ts";
+import type { WriteRequest } from "../messages/requests.ts";
+import { isFromAhead, isTooLate } from "../quorum/deadlines.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
+import type { ReplyTo } from "../quorum/replies.ts";
+import { NOT_IN_RING, type RequestContext } from "../quorum/request-context.ts";
+import { forgettingVersion, mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
+import { changeBytes } from "../replica/compute-write-effect.ts";
+import type { Now } from "../state-machine.ts";
+import { isPrepared, isRecordKey } from "../store/entry.ts";
+import { failure, REASONS, TOO_LATE } from "../write/write-result.ts";
+
+/** A local commit may be as large as this many values. Its write intents must fit a peer's send buffer. */
+const LOCAL_COMMIT_VALUES_MAX = 2;
+
+const LOCK_UNKNOWN = Object.freeze({
+  code: "ERR_NO_QUORUM",
+  message: REASONS.mayBeHeld,
+  elsewhere: false,
+} as const);
+
+const STILL_PREPARING = Object.freeze({
+  code: "ERR_CONFLICT",
+  message: "The transaction is still preparing its keys",
+  elsewhere: false,
+} as const);
+
+const NO_SUCH_WRITE = Object.freeze({
+  code: "ERR_PROTOCOL",
+  message: "Malformed write: a Ringhold client never sends this request",
+  elsewhere: false,
+} as const);
+
+/** Why a write is rejected, and whether another node may accept it. */
+export interface Rejection {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly elsewhere: boolean;
+}
+
+/** Rejects writes that are late, too large or malformed, or that the cluster cannot take now. */
+export class WriteValidator {
+  readonly #context: TaskContext;
+  readonly #requestContext: RequestContext;
+  readonly #preparing: ReadonlySet<string>;
+  /** When an earlier node of this machine lost its locks, in Unix ms; 0 for never. */
+  locksLostMs = 0;
+
+  /** @param preparing The records of long commits, which replicas may not abort. */
+  constructor(requestContext: RequestContext, preparing: ReadonlySet<string>) {
+    this.#context = requestContext.context;
+    this.#requestContext = requestContext;
+    this.#preparing = preparing;
+  }
+
+  /** Returns `undefined` if the write may go ahead. */
+  check(request: WriteRequest, replyTo: ReplyTo, now: Now): Rejection | undefined {
+    return this.#rejectionOf(request, now) ?? protocolViolation(request, replyTo);
+  }
+
+  #rejectionOf(request: WriteRequest, now: Now): Rejection | undefined {
+    const obstacle = this.#requestContext.state.writeObstacle(now);
+    if (this.#context.view.ring === undefined) return failure("ERR_NO_QUORUM", NOT_IN_RING, false);
+    if (obstacle !== undefined) return failure("ERR_NO_QUORUM", obstacle, false);
+    if (isTooLate(request.notAfter, now) || isFromAhead(request.begunAt, now)) return TOO_LATE;
+    const { change } = request;
+    if (change.type === "put" && this.#preparing.has(request.key)) return STILL_PREPARING;
+    const size = changeBytes(change);
+    const valueBytesMax =
+      this.#requestContext.state.valueBytesMax * (isLocalCommit(request) ? LOCAL_COMMIT_VALUES_MAX : 1);
+    if (size > valueBytesMax) {
+      const what = change.type === "commit" ? "The values of the transaction have" : "The value has";
+      const message = `${what} ${size} bytes, more than the ${valueBytesMax} allowed`;
+      return { code: "ERR_TOO_LARGE", message, elsewhere: false };
+    }
+    if (change.type === "set" && change.condition === "absent") {
+      const clearedVersion = this.#context.store.clearedVersion(slotOfKey(request.key));
+      if (mayBeHeldUnseen(clearedVersion, change, now.wallMs)) return LOCK_UNKNOWN;
+      if (this.locksLostMs > 0 && mayBeHeldUnseen(forgettingVersion(this.locksLostMs), change, now.wallMs))
+        return LOCK_UNKNOWN;
+    }
+    for (const { appliesTo, action, capability, isOptimistic } of WRITE_REQUIREMENTS) {
+      if (action === undefined || !appliesTo(change)) continue;
+      if (isOptimistic && this.#context.view.allSupport(capability)) continue;
+      const refusal = this.#requestContext.olderMembers(action, capability);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+}
+
+/**
+ * Rejects two misuses of transactions: a client's write that poses as a prepared (uncommitted) value, and a
+ * commit whose key is not a transaction record.
+ */
+function protocolViolation({ change, key }: WriteRequest, { type }: ReplyTo): Rejection | undefined {
+  const isForged = change.type === "put" && type === "client" && isPrepared(change);
+  const isMisplaced = change.type === "commit" && !isRecordKey(key);
+  return isForged || isMisplaced ? NO_SUCH_WRITE : undefined;
+}
+
+/** Whether the request is a commit that the receiving node must coordinate itself. */
+export function isLocalCommit({ change }: WriteRequest): boolean {
+  return change.type === "commit" && change.isLocal === true;
+}
