@@ -323,6 +323,8 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.lease.end();
     parts.idle.noteWork(now);
     parts.peers.leapt(now);
+
+    // Clocks, and the promises and cutoffs that expire with time.
     parts.clockSkew.review();
     return parts.time.at(realNow);
   }
@@ -436,15 +438,24 @@ export class NodeCore implements Machine<Input, Effect> {
     if (nextMs <= now.wallMs + HOUSEKEEPING_MS_IDLE) parts.idle.noteWork(now);
   }
 
+  /**
+   * Runs the periodic work of all components. Each call checks its own conditions, and the next round sees
+   * whatever this one missed. To save that delay, the steps are grouped as described below.
+   * Their order also fixes the order of messages, on which the seeds in `test/sim/regressions.ts` depend.
+   */
   #runHousekeeping(now: Now): void {
     const parts = this.#parts;
     this.#housekeepingMs = now.monoMs + HOUSEKEEPING_MS;
+    // First note whether a ring change or a restart has ended.
     parts.cluster.review(now);
 
+    // Clients and their waits.
     parts.clients.review(now);
     parts.loads.tick(now);
     parts.legacyLockWaiters.tick(now);
     parts.lockQueues.tick(now);
+
+    // Reports and data that this node owes its peers, or needs from them.
     parts.uses.tick();
     parts.notices.tick(now);
     parts.quota.maybeReport(now);
@@ -453,20 +464,29 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.snapshotHandoff.review(now);
     parts.hints.replay(now);
     parts.catchUp.tick(now);
+
+    // Clocks, and the promises and cutoffs that expire with time.
     parts.clockSkew.review();
     parts.clock.review(now);
     parts.promises.review(now.monoMs);
     parts.cutoffs.review(now);
+
+    // Resume a snapshot's transactions before the tick that resolves them. Moved slots are dropped
+    // only once the snapshot handoff above is done.
     if (this.#isActive() && parts.slots.warmingCount === 0)
       parts.transactions.resume(parts.loaded.preparedKeys, now);
     parts.transactions.tick(now);
     if (this.#isActive() && parts.cluster.isSettled) parts.loaded.settled();
     parts.foreignSlots.dropSome();
+
+    // Steps that can change the ring or end this node come after all work on the present ring.
     parts.outage.review(now);
     parts.recovery.review(now);
     parts.merge.review(now);
     parts.stop.review(now);
     parts.ringLifecycle.review(now);
+
+    // Last, act on what the steps above have left: flagged slots, a new topology and overflows.
     const isCopyIdle = parts.copyScheduler.deadline() === Number.POSITIVE_INFINITY;
     if (isCopyIdle && parts.slots.repairCount + parts.slots.warmingCount > 0) parts.copyScheduler.wake(now);
     parts.clients.publishIfStale();

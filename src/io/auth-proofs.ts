@@ -24,6 +24,7 @@
 
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Grants } from "../base/acl-grants.ts";
+import { FINGERPRINTS_MAX } from "../core/messages/limits.ts";
 
 /** A secret, as bytes or as a string that stands for its UTF-8 bytes. */
 export type SecretBytes = string | Uint8Array;
@@ -32,7 +33,7 @@ export type SecretBytes = string | Uint8Array;
 export type SecretList = readonly SecretBytes[];
 
 /** The most cluster secrets that can be valid at once. Rotating a secret needs only two. */
-export const SECRETS_MAX = 4;
+export const SECRETS_MAX = FINGERPRINTS_MAX;
 
 /** Keys per user: the current one and, during rotation, the next. */
 export const USER_KEYS_MAX = 2;

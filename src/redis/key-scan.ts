@@ -12,12 +12,12 @@
 import { type Hashes, slotOfKey } from "../base/hash.ts";
 import { allSlots, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { HASH_ORDER, PATCHES } from "../core/messages/capabilities.ts";
+import { SCAN_KEYS_MAX, SLOTS_MAX } from "../core/messages/limits.ts";
 import { hashCursor, hashOfCursor, inKeyOrder, isHashCursor } from "../core/read/hash-cursor.ts";
 import { SCAN_HEADS_MAX } from "../core/read/key-scan.ts";
 import { nodeRouting, type ScanBatch, ScanPlanner } from "../core/read/scan-planner.ts";
 import type { Ring } from "../core/ring/ring.ts";
 import { sleep } from "../io/real-timers.ts";
-import { SCAN_KEYS_MAX, SLOTS_MAX } from "../wire/limits.ts";
 import { ask, failureOf } from "./command-call.ts";
 import type { Answer, CoreKeyspace, Waiter } from "./keyspace.ts";
 import { CommandError, errorOf, localFailure } from "./protocol/errors.ts";

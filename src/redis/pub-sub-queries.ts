@@ -6,9 +6,9 @@
 // too old to support the query.
 
 import type { MemberId } from "../base/ids.ts";
+import { LISTENED_MAX } from "../core/messages/limits.ts";
 import type { ListenedTo, Listeners, Listening, ShardListeners } from "../core/messages/redis-server.ts";
 import { clearTimeout, setTimeout } from "../io/real-timers.ts";
-import { LISTENED_MAX } from "../wire/limits.ts";
 import { CommandError } from "./protocol/errors.ts";
 import { globOf } from "./protocol/glob.ts";
 import { channelBytes, channelText, type PubSub } from "./pub-sub.ts";

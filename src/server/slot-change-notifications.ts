@@ -11,6 +11,7 @@
 
 import type { MemberId, Slot } from "../base/ids.ts";
 import { SlotSet } from "../base/slot-set.ts";
+import { CHANGED_KEYS_MAX } from "../core/messages/limits.ts";
 import type {
   ChangedKey,
   RedisServerMessage,
@@ -18,11 +19,11 @@ import type {
   TrackingSlots,
   TrackSlots,
 } from "../core/messages/redis-server.ts";
+import { NO_CLIENT } from "../core/messages/special-values.ts";
 import type { Entry } from "../core/messages/values.ts";
 import { isRecordKey } from "../core/store/entry.ts";
 import type { StoreWatch } from "../core/store/store.ts";
 import { queueMicrotask } from "../io/real-timers.ts";
-import { CHANGED_KEYS_MAX } from "../wire/limits.ts";
 
 /** Maximum changed keys in one notification. With more, it tells subscribers to invalidate all keys. */
 const CHANGES_MAX = 10_000;
@@ -93,7 +94,7 @@ export class SlotWatchers implements StoreWatch {
   }
 
   gone(slot: Slot, key: string): void {
-    this.#note(slot, { key, version: 0, opClient: 0, opSeq: 0 });
+    this.#note(slot, { key, version: 0, opClient: NO_CLIENT, opSeq: 0 });
   }
 
   cleared(_slot: Slot): void {

@@ -6,6 +6,7 @@
 // has the limit that `schema.ts` sets.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { PULL_ENTRIES_MAX, SLOTS_MAX } from "../core/messages/limits.ts";
 import type { Pull, PullReply, SlotDigest } from "../core/messages/replicas.ts";
 import type { Entry } from "../core/messages/values.ts";
 import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./column-packing.ts";
@@ -27,7 +28,7 @@ import {
   writeRingIds,
 } from "./columnar-fields.ts";
 import { check } from "./field-codecs.ts";
-import { FRAME_ITEMS_MAX, KEY_BYTES_MAX, PULL_ENTRIES_MAX, SLOTS_MAX } from "./limits.ts";
+import { FRAME_ITEMS_MAX, KEY_BYTES_MAX } from "./limits.ts";
 import { ringStatus } from "./message-part-codecs.ts";
 
 const STATUS = choice(ringStatus);

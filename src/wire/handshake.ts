@@ -61,6 +61,7 @@ import {
   VERSION_QUERIES,
   ZONE_GROUPS,
 } from "../core/messages/capabilities.ts";
+import { FAILURE_TEXT_MAX } from "../core/messages/limits.ts";
 import type { Message, Path } from "../core/messages/message.ts";
 import { wantsExpiry } from "../core/messages/values.ts";
 import { canMerge } from "../core/recovery/merge-rules.ts";
@@ -85,7 +86,7 @@ import {
   struct,
   text,
 } from "./field-codecs.ts";
-import { FAILURE_TEXT_MAX, HANDSHAKE_BYTES_MAX } from "./limits.ts";
+import { HANDSHAKE_BYTES_MAX } from "./limits.ts";
 import { errorCode } from "./message-part-codecs.ts";
 import { partOf } from "./schema.ts";
 

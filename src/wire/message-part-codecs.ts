@@ -3,6 +3,7 @@
 
 import type { ErrorCode } from "../base/errors.ts";
 import type { AbsenceCause } from "../core/messages/eviction-notices.ts";
+import { MEMBERS_MAX } from "../core/messages/limits.ts";
 import type {
   DepartedBoot,
   Liveness,
@@ -61,7 +62,7 @@ import {
   struct,
   uint32,
 } from "./field-codecs.ts";
-import { MEMBERS_MAX, TRANSACTION_KEYS_MAX } from "./limits.ts";
+import { TRANSACTION_KEYS_MAX } from "./limits.ts";
 
 /** The codec of a value's format. The format is already a small integer, so it is sent unchanged. */
 export const format = integer(0, 3) as Field<ValueFormat>;

@@ -14,6 +14,23 @@ import { DATABASE_COUNT } from "../base/redis-key-encoding.ts";
 import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/eviction/packed-keys.ts";
 import { DEPARTED_MAX } from "../core/membership/departed-members.ts";
 import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts";
+import {
+  CHANGED_KEYS_MAX,
+  DECIDED_OPERATIONS_MAX,
+  FAILURE_TEXT_MAX,
+  FEED_ITEMS_MAX,
+  FINGERPRINTS_MAX,
+  FOLLOWED_MAX,
+  LACKING_MAX,
+  LISTENED_MAX,
+  MEMBERS_MAX,
+  PULL_ENTRIES_MAX,
+  REFUSED_IDS_MAX,
+  RULES_MAX,
+  SCAN_KEYS_MAX,
+  SETTLED_KEYS_MAX,
+  SLOTS_MAX,
+} from "../core/messages/limits.ts";
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Listeners } from "../core/messages/redis-server.ts";
@@ -50,23 +67,6 @@ import {
   struct,
   uint32,
 } from "./field-codecs.ts";
-import {
-  CHANGED_KEYS_MAX,
-  DECIDED_OPERATIONS_MAX,
-  FAILURE_TEXT_MAX,
-  FEED_ITEMS_MAX,
-  FINGERPRINTS_MAX,
-  FOLLOWED_MAX,
-  LACKING_MAX,
-  LISTENED_MAX,
-  MEMBERS_MAX,
-  PULL_ENTRIES_MAX,
-  REFUSED_IDS_MAX,
-  RULES_MAX,
-  SCAN_KEYS_MAX,
-  SLOTS_MAX,
-  TRANSACTION_KEYS_MAX,
-} from "./limits.ts";
 import {
   absenceCause,
   basis,
@@ -472,7 +472,7 @@ const PEER: Schemas<PeerMessage> = {
   }),
   askReport: schema("askReport", 100, { sinceMs: millis }),
   report: schema("report", 101, { text: bytes }),
-  settle: schema("settle", 63, { record: key, isCommitted: bool, keys: list(key, TRANSACTION_KEYS_MAX) }),
+  settle: schema("settle", 63, { record: key, isCommitted: bool, keys: list(key, SETTLED_KEYS_MAX) }),
   purged: schema("purged", 70, { id, versions: bytes }, ({ versions }) =>
     isPackedList(versions, PACKED_VERSION_BYTES),
   ),

@@ -100,7 +100,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     "base PREFIXES_MAX",
     "base PREFIX_BYTES_MAX",
   ],
-  "cluster secrets accepted at the same time": ["io SECRETS_MAX"],
+  "cluster secrets accepted at the same time": ["core FINGERPRINTS_MAX"],
   "output that a peer has not read": [links.outputBytesMax.peer, links.outputBytesMax.gossip],
   "messages queued while connecting to a peer": [
     CHANNEL_LIMITS.messagesMax,

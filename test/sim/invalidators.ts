@@ -5,11 +5,11 @@
 // invalidation has named stays.
 
 import { slotOfKey } from "../../src/base/hash.ts";
+import { RULES_MAX as RULES_PER_CALL_MAX } from "../../src/core/messages/limits.ts";
 import type { ReadMode, WriteMode } from "../../src/core/messages/values.ts";
 import { VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import { RULES_MAX } from "../../src/core/store/invalidation-table.ts";
-import { RULES_MAX as RULES_PER_CALL_MAX } from "../../src/wire/limits.ts";
 import { Callers } from "./callers.ts";
 import type { InvalidateOperation } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";

@@ -1,10 +1,10 @@
 // The calls of `Cache` that write. `cache.ts` documents them.
 
 import { CacheError } from "../../base/errors.ts";
+import { RULES_MAX } from "../../core/messages/limits.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, Outcome } from "../../core/messages/values.ts";
 import { freshUntil } from "../../core/shared/entry-metadata.ts";
-import { RULES_MAX } from "../../wire/limits.ts";
 import { clearAll, writeMany } from "../bulk/bulk-operations.ts";
 import type { ClientDriver } from "../client-driver.ts";
 import { amended } from "../driver/call-errors.ts";

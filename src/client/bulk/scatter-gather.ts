@@ -4,11 +4,11 @@
 import { CacheError } from "../../base/errors.ts";
 import { allSlots, type MemberId, type Slot } from "../../base/ids.ts";
 import { PROXY } from "../../core/messages/capabilities.ts";
+import { SCAN_KEYS_MAX } from "../../core/messages/limits.ts";
 import { inKeyOrder, isHashCursor } from "../../core/read/hash-cursor.ts";
 import { ScanCursor, type ScanStep } from "../../core/read/scan-cursor.ts";
 import { type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
 import { sleep } from "../../io/real-timers.ts";
-import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
 import type { CallLimits, ClientDriver } from "../client-driver.ts";
 import { describeFailures } from "../requests/call.ts";
 import { addressOf, clientRouting } from "./scan-routing.ts";

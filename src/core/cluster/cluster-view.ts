@@ -1,6 +1,7 @@
 // Replication's view of the cluster: this node's ID, the ring, and which members are reachable.
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
+import { BEGUN_BEFORE_START } from "../messages/special-values.ts";
 import type { Ring } from "../ring/ring.ts";
 
 /** The cluster as this node currently sees it. Results can change after any input to the node. */
@@ -76,7 +77,7 @@ export interface ClusterView {
  * (before this process started) are returned unchanged.
  */
 export function toPeerBegunAt(view: ClusterView, member: MemberId, begunAt: number): number {
-  return begunAt <= 1 ? begunAt : view.toPeerMono(member, begunAt);
+  return begunAt <= BEGUN_BEFORE_START ? begunAt : view.toPeerMono(member, begunAt);
 }
 
 /** The other reachable nodes that may have subscribers: ring members, and nodes that are waiting to join. */

@@ -17,6 +17,7 @@ import type {
   VersionReply,
 } from "../messages/replicas.ts";
 import type { ProxyRequest, WriteRequest } from "../messages/requests.ts";
+import { NO_DEADLINE } from "../messages/special-values.ts";
 import { InFlightTasks, type Task, type TaskContext } from "../quorum/in-flight-tasks.ts";
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
 import { type Permissions, RequestContext } from "../quorum/request-context.ts";
@@ -103,7 +104,7 @@ export class Coordinator {
     // The cast is safe: `OwnReply` covers every reply that a get or a write can receive.
     const replyTo: ReplyTo = { type: "own", id: 0, tell: (reply, at) => then(reply as OwnReply, at) };
     if (own.kind === "get") {
-      this.reads.get({ ...own, id: 0, read: "quorum", want: "value", notAfter: 0 }, replyTo, now);
+      this.reads.get({ ...own, id: 0, read: "quorum", want: "value", notAfter: NO_DEADLINE }, replyTo, now);
       return;
     }
     const { opClient, opSeq } = own.operation ?? this.#context.nextOperation();

@@ -5,6 +5,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { PlaceholderResult } from "../loading/load-leases.ts";
+import { NO_DEADLINE } from "../messages/special-values.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
 import { loadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -46,10 +47,10 @@ export function writeLoadPlaceholder(
     then(isStored ? held.version : "refused", at);
   };
   const deadlineMs = now.monoMs + options.requestMsMax;
-  const local = { ...request, notAfter: 0, isDecidedHere: true };
+  const local = { ...request, notAfter: NO_DEADLINE, isDecidedHere: true };
   const list = view.ring.preferenceList(slot);
   const reachable = list.filter((member) => member === view.self || view.isUsable(member));
   if (reachable.length < majorityOf(list.length) || !requestContext.state.hasLease(now))
     then("noQuorum", now);
-  else writes.run({ request: local, slot, deadlineMs, notAfter: 0, wasSent: false, answer }, now);
+  else writes.run({ request: local, slot, deadlineMs, notAfter: NO_DEADLINE, wasSent: false, answer }, now);
 }

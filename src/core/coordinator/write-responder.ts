@@ -4,6 +4,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { WriteRequest } from "../messages/requests.ts";
+import { BEGUN_UNKNOWN } from "../messages/special-values.ts";
 import { wantsExpiry } from "../messages/values.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
@@ -64,7 +65,7 @@ export class WriteResponder {
       deadlineMs,
       repeats: undefined,
       next: undefined,
-      wasSent: request.begunAt > 0 && request.begunAt < this.#ringSinceMs,
+      wasSent: request.begunAt !== BEGUN_UNKNOWN && request.begunAt < this.#ringSinceMs,
       answer: (result, at) => this.#complete(running, result, at),
     };
     this.#running.add(running);

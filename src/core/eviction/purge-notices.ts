@@ -11,6 +11,7 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { PURGES } from "../messages/capabilities.ts";
 import type { PurgeAck, Purged } from "../messages/eviction-notices.ts";
+import { STALE_NOTICE_ID } from "../messages/special-values.ts";
 import type { Now } from "../state-machine.ts";
 import type { HashedVersion, Store } from "../store/store.ts";
 import { PACKED_ITEMS_MAX, packVersions, unpackVersions } from "./packed-keys.ts";
@@ -140,7 +141,7 @@ export class PurgeNotices {
     const { store, slots, outbox, suspect } = this.#parts;
     const disputed: number[] = [];
     for (const [index, purged] of unpackVersions(versions).entries()) {
-      const result = store.applyPurge(purged, id === 0);
+      const result = store.applyPurge(purged, id === STALE_NOTICE_ID);
       // The key is absent here. Reject versions older than the purged one, so no delayed write revives it.
       if (result.status === "absent" && !slots.isForeign(purged.slot))
         store.raiseFloor(purged.slot, purged.version);
@@ -148,6 +149,6 @@ export class PurgeNotices {
       disputed.push(index);
       suspect(result.key);
     }
-    if (id !== 0) outbox.peer(from, { kind: "purgeAck", id, disputed });
+    if (id !== STALE_NOTICE_ID) outbox.peer(from, { kind: "purgeAck", id, disputed });
   }
 }

@@ -13,6 +13,7 @@ import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { EVENTS } from "../messages/capabilities.ts";
+import { FEED_ITEMS_MAX } from "../messages/limits.ts";
 import {
   type FeedItem,
   type FeedPlan,
@@ -31,8 +32,6 @@ export const FEEDS_MAX = 4_096;
 /** Byte limits for one subscriber's queue and for all queues. An empty queue accepts any one item. */
 export const FEED_BYTES_MAX = 16 * 1024 * 1024;
 export const ALL_FEEDS_BYTES_MAX = 64 * 1024 * 1024;
-/** Limits on one poll reply: the number of items (set by the wire format), and their total size. */
-const POLLED_ITEMS_MAX = 1_000;
 const POLLED_BYTES_MAX = 256 * 1024;
 /** Estimated memory overhead: per queued item (without key and payload), and per reference to one. */
 const ITEM_BYTES = 128;
@@ -191,7 +190,7 @@ export class SubscriberQueues {
   #answer(feed: Feed, now: Now): void {
     const { queue, waitingId } = feed;
     if (waitingId === undefined) return;
-    const countMax = Math.min(queue.length, POLLED_ITEMS_MAX);
+    const countMax = Math.min(queue.length, FEED_ITEMS_MAX);
     let count = 0;
     for (let bytes = 0; count < countMax && bytes < POLLED_BYTES_MAX; count++) bytes += queue[count]!.bytes;
     feed.seq++;

@@ -19,6 +19,7 @@ import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { ClearReplica, ClearReplicaReply } from "../messages/replicas.ts";
 import type { ClearReply } from "../messages/replies.ts";
 import type { ClearRequest } from "../messages/requests.ts";
+import { VERSION_UNCHOSEN } from "../messages/special-values.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Announcement } from "../replica/pending-cutoffs.ts";
@@ -37,7 +38,7 @@ export class ClearTask implements Task {
   readonly #deadlineMs: number;
   readonly #done: (isCleared: boolean, now: Now) => void;
   /** The clear removes entries up to this version. 0 while replicas are asked for their newest version. */
-  #version = 0;
+  #version = VERSION_UNCHOSEN;
   /** The newest version that any replica holds in the slots to clear. */
   #newest = 0;
   /** If the client is retrying: the version that its earlier attempt cleared up to. 0 if none is known. */
@@ -130,7 +131,7 @@ export class ClearTask implements Task {
   /** Runs the current phase on this node: reads the slots' newest version, or clears the slots. */
   #clearOwn(slots: readonly Slot[], now: Now): void {
     const { view, replica } = this.#context;
-    const isDue = this.#version === 0 || view.ring?.copies === 1;
+    const isDue = this.#version === VERSION_UNCHOSEN || view.ring?.copies === 1;
     const own = isDue ? slots : slots.filter((slot) => this.#clearedSlots[slot] === 1);
     if (own.length > 0)
       this.#recordReply(view.self, own, replica.clear(this.#messageTo(view.self, own, 0, now), now), now);
@@ -152,7 +153,7 @@ export class ClearTask implements Task {
     this.#acknowledged.set(from, flags);
     for (let index = 0; index < slots.length; index++)
       if (reply.counts[index] === true) flags[slots[index]!] = 1;
-    if (this.#version === 0) {
+    if (this.#version === VERSION_UNCHOSEN) {
       this.#newest = Math.max(this.#newest, reply.newest);
       this.#earlierVersion = Math.max(this.#earlierVersion, reply.known);
       this.#context.clock.observe(reply.newest, now.wallMs);
@@ -173,7 +174,7 @@ export class ClearTask implements Task {
   #progress(now: Now): void {
     if (this.#isOver) return;
     if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForAll(now)) {
-      if (this.#version === 0) {
+      if (this.#version === VERSION_UNCHOSEN) {
         // After the request's deadline, the client may have retried on another node and then written new
         // values. Clearing now would erase those values.
         if (this.#earlierVersion === 0 && isTooLate(this.#request.notAfter, now)) {
@@ -211,7 +212,11 @@ export class ClearTask implements Task {
    * take `async` writes without having the announcement.
    */
   #waitsForAll(now: Now): boolean {
-    return this.#version === 0 && this.#waiting.size > 0 && now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
+    return (
+      this.#version === VERSION_UNCHOSEN &&
+      this.#waiting.size > 0 &&
+      now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS
+    );
   }
 
   /** Whether to wait for a slot's first replica. It serves reads without a quorum, so it should clear too. */
@@ -229,7 +234,8 @@ export class ClearTask implements Task {
     if (ring === undefined) return false;
     const acknowledged = [...this.#acknowledged.values()];
     // The version query stores nothing, and a replica that has restarted since cannot answer a retry of it.
-    const needed = this.#context.writesToAll && this.#version > 0 ? ring.copies : majorityOf(ring.copies);
+    const needed =
+      this.#context.writesToAll && this.#version !== VERSION_UNCHOSEN ? ring.copies : majorityOf(ring.copies);
     return this.#request.slots.every((slot) => {
       let count = 0;
       for (const flags of acknowledged) count += flags[slot]!;
@@ -251,7 +257,7 @@ export class ClearTask implements Task {
 
   /** Discards a restarted member's acknowledgement, so that the member is sent the clear again. */
   memberRestarted(member: MemberId): void {
-    if (this.#isAnswered || this.#version === 0) return;
+    if (this.#isAnswered || this.#version === VERSION_UNCHOSEN) return;
     this.#cleared.delete(member);
     this.#acknowledged.delete(member);
   }
@@ -268,7 +274,7 @@ export class ClearTask implements Task {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#context.forget(this);
-    if (this.#version > 0 && !this.#isFenced) this.#keepHints();
+    if (this.#version !== VERSION_UNCHOSEN && !this.#isFenced) this.#keepHints();
   }
 
   /**

@@ -20,6 +20,7 @@ import { TAG_CHECKSUMS } from "../messages/capabilities.ts";
 import type { Invalidate, Invalidated, InvalidateRules } from "../messages/replicas.ts";
 import type { ClearReply, WriteReply } from "../messages/replies.ts";
 import type { AnyInvalidateRequest } from "../messages/requests.ts";
+import { VERSION_UNCHOSEN } from "../messages/special-values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Announcement } from "../replica/pending-cutoffs.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -41,7 +42,7 @@ export class InvalidateTask implements Task {
   #announcement: Announcement | undefined;
   #newest = 0;
   /** Entries up to this version are invalidated; 0 until it is chosen. */
-  #version = 0;
+  #version = VERSION_UNCHOSEN;
   /** The members that have replied in the current phase (the version query or the invalidation). */
   readonly #answered = new Set<MemberId>();
   readonly #waiting = new Set<MemberId>();
@@ -60,7 +61,7 @@ export class InvalidateTask implements Task {
   }
 
   start(now: Now): void {
-    if (this.#request.kind !== "invalidateAll" && this.#request.version > 0)
+    if (this.#request.kind !== "invalidateAll" && this.#request.version !== VERSION_UNCHOSEN)
       this.#sendRules(this.#request.version, now);
     else this.#askVersions(now);
   }

@@ -12,6 +12,7 @@ import { allSlots, type MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import { RULES_MAX } from "../messages/limits.ts";
 import type { Invalidate, InvalidateRules } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
@@ -22,8 +23,6 @@ import { invalidatedEntryOf, isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { newestOf, rulesMessage } from "./invalidate-task.ts";
 
-/** Maximum number of invalidation rules in one message. */
-const BATCH_MAX = 1_000;
 /** The most invalidation messages awaiting an ack. Beyond it the oldest counts as lost and is resent. */
 const UNCONFIRMED_MAX = 10_000;
 
@@ -58,7 +57,7 @@ export class InvalidationSync {
     this.#sent.set(member, seq);
     if (confirmed >= seq) return;
     let id = 0;
-    for (const rules of store.invalidations.since(confirmed, BATCH_MAX)) {
+    for (const rules of store.invalidations.since(confirmed, RULES_MAX)) {
       id = nextId();
       if (rules.retiredVersion > 0)
         outbox.peer(member, { kind: "catchUpReply", id: 0, isDrained: false, slots: allSlots() });

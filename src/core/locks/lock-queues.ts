@@ -8,6 +8,7 @@ import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { QueueReply } from "../messages/replies.ts";
 import type { QueueRequest } from "../messages/requests.ts";
+import { LEAVE_QUEUE_MS } from "../messages/special-values.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 
@@ -43,8 +44,8 @@ export class LockQueues {
 
   request(client: ClientHandle, { id, key, tag, arrivedAt, waitMs }: QueueRequest, now: Now): void {
     this.#remove(key, (waiter) => waiter.client === client && waiter.tag === tag);
-    if (waitMs === 0 || this.#count >= WAITERS_MAX) {
-      if (waitMs > 0) this.#outbox.overflows.add("lockWaiters");
+    if (waitMs === LEAVE_QUEUE_MS || this.#count >= WAITERS_MAX) {
+      if (waitMs !== LEAVE_QUEUE_MS) this.#outbox.overflows.add("lockWaiters");
       this.#outbox.reply(client, { kind: "queued", id, status: "behind" });
     } else {
       const untilMs = now.monoMs + Math.min(waitMs, WAIT_MS_MAX);

@@ -18,6 +18,7 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
+import { MEMBERS_MAX } from "../messages/limits.ts";
 import {
   configuredPlace,
   type DepartedBoot,
@@ -36,7 +37,7 @@ import type { DiscoverySchedule } from "./discovery-schedule.ts";
 import { type Correspondent, type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
 import type { LocalHealthScore } from "./local-health-score.ts";
 import type { MemberEvictionGuard } from "./member-eviction-guard.ts";
-import { addWitness, MEMBERS_MAX, type Member, type MemberTable } from "./member-table.ts";
+import { addWitness, type Member, type MemberTable } from "./member-table.ts";
 import type { ProbeScheduler } from "./probe-scheduler.ts";
 import {
   compareRing,

@@ -5,13 +5,11 @@
 import { isSameMachine } from "../../base/address.ts";
 import { assert } from "../../base/assert.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
+import { MEMBERS_MAX } from "../messages/limits.ts";
 import type { MemberRecord } from "../messages/members.ts";
 import { DepartedMembers } from "./departed-members.ts";
 import { isOut, isSameLiveness } from "./record-merge.ts";
 import type { Suspicion } from "./suspicion.ts";
-
-/** The most members in the table. Records of further members are counted and ignored. */
-export const MEMBERS_MAX = 4_096;
 
 /**
  * How long the table keeps members that left, were evicted, or died before entering the ring. This time

@@ -4,6 +4,7 @@
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import type { InvalidationRules } from "../store/invalidation-table.ts";
+import { NO_DEADLINE } from "./special-values.ts";
 import type { Entry, Outcome } from "./values.ts";
 
 /** Reads a replica's entry for one key, including a tombstone or an expired entry. */
@@ -102,7 +103,7 @@ export interface Replicate {
 /**
  * A replica's answer to a write. `stored`: it now holds the write. `newer`: it holds a newer version,
  * `heldVersion`. `fenced`: a later attempt of the same operation took over. `late`: the deadline has passed.
- * `clock`: the write's version is too far in the future. `ring`: the replica uses another ring.
+ * `clock`: the write's version is too far in the future. `ring`: see `special-values.ts`.
  */
 export type ReplicateStatus =
   | "stored"
@@ -166,8 +167,8 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
   /** Whether the replica's entry came from an unconditional write. */
   readonly isPlain: boolean;
   /**
-   * Whether the write that is being retried was newer than the stored entry when it first reached this
-   * replica. Always false if the replica was not in sync then.
+   * Whether this replica, while in sync, stored an earlier attempt of the retried write from a coordinator.
+   * It then got any newer entry only after the call began (`isReplaced` in `detect-applied-retry.ts`).
    */
   readonly wasAboveHeld: boolean;
 }
@@ -241,7 +242,7 @@ export interface ClearReplica {
 export interface ClearReplicaReply {
   readonly kind: "clearReplicaReply";
   readonly id: number;
-  /** `ring`: the replica uses another ring. `fenced`: a later retry has superseded this request. */
+  /** `ring`: see `special-values.ts`. `fenced`: a later retry has superseded this request. */
   readonly status: "ok" | "ring" | "fenced";
   /** Per requested slot: whether this reply counts towards the quorum, which needs an in-sync replica. */
   readonly counts: readonly boolean[];
@@ -400,5 +401,5 @@ export function replicateOf(
   purpose: Replicate["purpose"],
   { id, ringId }: Pick<Replicate, "id" | "ringId">,
 ): Replicate {
-  return { kind: "replicate", id, ringId, purpose, entry, over: entry.version - 1, notAfter: 0 };
+  return { kind: "replicate", id, ringId, purpose, entry, over: entry.version - 1, notAfter: NO_DEADLINE };
 }

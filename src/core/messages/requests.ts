@@ -35,8 +35,8 @@ export interface WriteRequest {
   readonly isDecidedHere: boolean;
   readonly notAfter: number;
   /**
-   * A lower bound on when the client's call began, in the receiver's monotonic clock. 0 means unknown, and 1
-   * means before the receiver's process started.
+   * A lower bound on when the client's call began, in the receiver's monotonic clock; or `BEGUN_UNKNOWN` or
+   * `BEGUN_BEFORE_START` (`special-values.ts`).
    */
   readonly begunAt: number;
 }

@@ -14,6 +14,7 @@ import type { RingLifecycle } from "../lifecycle/ring-lifecycle.ts";
 import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
+import { REFUSED_IDS_MAX } from "../messages/limits.ts";
 import { isInRing } from "../messages/members.ts";
 import type { CommandReply, Failure, FollowReply, Topology } from "../messages/replies.ts";
 import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
@@ -26,8 +27,6 @@ import type { ClientHandle, Input, Now } from "../state-machine.ts";
 import type { ChangeLog } from "../store/change-log.ts";
 import { AdmissionControl } from "./admission-control.ts";
 
-/** The most request ids in one `overloaded` reply. */
-const REFUSED_IDS_MAX = 4_096;
 /** Background data copying is throttled for this long after the last client request. */
 const SERVING_MS = 50;
 

@@ -24,6 +24,7 @@ import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
+import { TRY_AGAIN } from "../messages/special-values.ts";
 import type { PinnedQuota } from "../quota/pinned-quota.ts";
 import { answerVersionQuery } from "../read/read-confirmations.ts";
 import type { ClusterMerge } from "../recovery/cluster-merge.ts";
@@ -258,15 +259,15 @@ export class PeerDispatcher {
         return;
       case "promised":
       case "readReply":
-        if (message.status === "ring") this.#sync(from, realNow);
+        if (message.status === TRY_AGAIN) this.#sync(from, realNow);
         coordinator.readReplied(from, message, now);
         return;
       case "replicated":
-        if (message.status === "ring") this.#sync(from, realNow);
+        if (message.status === TRY_AGAIN) this.#sync(from, realNow);
         if (!hints.replicated(from, message, now)) coordinator.replicated(from, message, now);
         return;
       case "clearReplicaReply":
-        if (message.status === "ring") this.#sync(from, realNow);
+        if (message.status === TRY_AGAIN) this.#sync(from, realNow);
         if (!hints.clearReplied(from, message, now)) coordinator.clearReplied(from, message, now);
         return;
       case "forward":
@@ -330,7 +331,7 @@ export class PeerDispatcher {
         this.#parts.safety.replied(from, message);
         return;
       case "pulled":
-        if (message.status === "ring") this.#sync(from, realNow);
+        if (message.status === TRY_AGAIN) this.#sync(from, realNow);
         copyScheduler.pulled(from, message, now, this.#parts.stop.isAnyHandingOver);
         return;
       case "catchUp":

@@ -1,6 +1,7 @@
 // A request's start time and deadline, in the receiving node's monotonic clock. After the deadline the
 // request must not take effect.
 
+import { BEGUN_BEFORE_START, BEGUN_UNKNOWN, NO_DEADLINE } from "../messages/special-values.ts";
 import type { Now } from "../state-machine.ts";
 
 /** The age assumed for a write with no start time. Clients send none until they know this node's clock. */
@@ -11,12 +12,12 @@ const AHEAD_MS_MAX = 20;
 
 /** When the client's call began, by this node's clock. Assumes 2 s ago if the request does not say. */
 export function knownBegunAt(begunAt: number, now: Now): number {
-  return begunAt > 0 ? begunAt : Math.max(1, now.monoMs - BEGUN_MS_MAX);
+  return begunAt !== BEGUN_UNKNOWN ? begunAt : Math.max(BEGUN_BEFORE_START, now.monoMs - BEGUN_MS_MAX);
 }
 
-/** Whether a request's deadline (0 for none) has passed. */
+/** Whether a request's deadline, if it has one, has passed. */
 export function isTooLate(notAfter: number, now: Now): boolean {
-  return notAfter > 0 && now.monoMs > notAfter;
+  return notAfter !== NO_DEADLINE && now.monoMs > notAfter;
 }
 
 /**

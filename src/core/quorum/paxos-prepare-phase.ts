@@ -19,6 +19,7 @@ import { headerOf } from "../collections/collection-format.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import { PURGES } from "../messages/capabilities.ts";
 import type { Decide, DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
+import { BEGUN_BEFORE_START, BEGUN_UNKNOWN } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { derivedEntry } from "../replica/derived-writes.ts";
@@ -242,7 +243,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     const operations = operationsIn(newest, answers);
     const { asked, unasked = [], writeBacks } = this.#plan;
     this.#isRetriedElsewhere ||= isAnyStoredElsewhere(unasked, answers);
-    const isOfThisRing = (asked?.begunAt ?? 0) > this.#context.slots.settledMs;
+    const isOfThisRing = (asked?.begunAt ?? BEGUN_UNKNOWN) > this.#context.slots.settledMs;
     const senders = asked === undefined ? [] : this.#sendersSince(asked.begunAt, [...list, ...previousList]);
     const retryContext = { operations, replicas, previousList, senders, isOfThisRing, writeBacks };
     const retryOutcomes = (asked?.operations ?? []).map((each, index) =>
@@ -254,7 +255,9 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     // A later write can still settle a plain write whose version a coordinator chose (`isReplaced`).
     const wasAboveHeld = answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
     const mayBeReplaced =
-      open !== undefined && now.monoMs - (asked?.begunAt ?? 0) < LATER_WRITE_MS_MAX && wasAboveHeld;
+      open !== undefined &&
+      now.monoMs - (asked?.begunAt ?? BEGUN_UNKNOWN) < LATER_WRITE_MS_MAX &&
+      wasAboveHeld;
     this.#isWitnessLost = isDivided && isOfThisRing && !mayBeReplaced && this.#haveOthersEnded(list, answers);
     mark("unknown outcome given up", this.#isWitnessLost && open !== undefined && wasAboveHeld);
     const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
@@ -301,11 +304,11 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     return others.length > 0 && others.every(hasEnded);
   }
 
-  /** The other members that may have sent data since `begunAt`. Up to 1, that time is unknown. */
+  /** The other members that may have sent data since `begunAt`: all of them if that time is unknown. */
   #sendersSince(begunAt: number, members: readonly MemberId[]): readonly MemberId[] {
     const { view, isSilentSince } = this.#context;
     return members.filter(
-      (id) => id !== view.self && (begunAt <= 1 || isSilentSince?.(id, begunAt) !== true),
+      (id) => id !== view.self && (begunAt <= BEGUN_BEFORE_START || isSilentSince?.(id, begunAt) !== true),
     );
   }
 

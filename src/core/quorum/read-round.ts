@@ -26,6 +26,7 @@
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { PromiseReply, PromiseRequest, ReadReplicaReply } from "../messages/replicas.ts";
+import { NO_CLIENT, TRY_AGAIN } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import {
   ASK_AGAIN_MS,
@@ -230,7 +231,7 @@ export class ReadRound implements Task {
   /** For a retried write whose slot has just moved, also asks the slot's replicas under the previous ring. */
   #askFormers(now: Now): void {
     const { view } = this.#context;
-    if (this.#request.opClient === 0 || view.previousRing === undefined) return;
+    if (this.#request.opClient === NO_CLIENT || view.previousRing === undefined) return;
     if (![...this.#answers.values()].some(({ isNewcomer, counts }) => isNewcomer && counts)) return;
     for (const member of this.#previousList) {
       const isAsked = this.#waiting.has(member) || this.#formerAnswers.has(member);
@@ -382,7 +383,7 @@ export class ReadRound implements Task {
    * worthwhile: the rings will soon agree, and it may hold a version that the others lack.
    */
   #isChangingRing(): boolean {
-    for (const { status } of this.#answers.values()) if (status === "ring") return true;
+    for (const { status } of this.#answers.values()) if (status === TRY_AGAIN) return true;
     return false;
   }
 

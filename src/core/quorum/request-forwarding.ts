@@ -5,6 +5,7 @@ import { type ClusterView, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { COUNTER_EXPIRY } from "../messages/capabilities.ts";
 import type { Forwarded, ForwardedRequest } from "../messages/forwarding.ts";
+import { NO_DEADLINE } from "../messages/special-values.ts";
 import { withoutWantsExpiry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
@@ -59,9 +60,10 @@ export class RequestForwarding {
   #inTimeOf(request: ForwardedRequest, member: MemberId): ForwardedRequest | undefined {
     if (!("notAfter" in request)) return request;
     const { view } = this.#parts;
-    const notAfter = request.notAfter === 0 ? 0 : view.toPeerMono(member, request.notAfter);
+    const notAfter =
+      request.notAfter === NO_DEADLINE ? NO_DEADLINE : view.toPeerMono(member, request.notAfter);
     if (request.kind === "get") return { ...request, notAfter };
-    if (notAfter === 0 && request.notAfter > 0) return undefined;
+    if (notAfter === NO_DEADLINE && request.notAfter !== NO_DEADLINE) return undefined;
     const change = view.allSupport(COUNTER_EXPIRY) ? request.change : withoutWantsExpiry(request.change);
     return { ...request, change, notAfter, begunAt: toPeerBegunAt(view, member, request.begunAt) };
   }

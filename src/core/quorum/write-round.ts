@@ -15,6 +15,7 @@ import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { MemberSet } from "../cluster/member-set.ts";
 import { type Decide, type Replicate, type ReplicateReply, replicateOf } from "../messages/replicas.ts";
+import { NO_DEADLINE, TRY_AGAIN } from "../messages/special-values.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
 import { FIRST_REPLICA_MS, PATIENT_REPLICA_FACTOR, TRANSFER_MS_PER_BYTE } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
@@ -228,7 +229,7 @@ export class WriteRound implements Task {
       return;
     }
     const message = this.#messageTo(member);
-    if (message.kind === "decide" && message.notAfter === 0) {
+    if (message.kind === "decide" && message.notAfter === NO_DEADLINE) {
       // Send later, once the member's clock offset is known. Until then the message cannot carry a deadline,
       // and the member might store it after the Paxos promises have expired.
       this.#again.add(member);
@@ -302,7 +303,7 @@ export class WriteRound implements Task {
         if (this.#isAcknowledged && !(this.#needsBase() && reply.heldVersion < this.#entry!.version))
           this.#repair(now);
         break;
-      case "ring":
+      case TRY_AGAIN:
       case "notReplica":
         this.#again.add(from);
         break;
@@ -474,7 +475,7 @@ export class WriteRound implements Task {
    * replica, which has no record of the retry and would store it.
    */
   #isAbandoned(now: Now): boolean {
-    return isTooLate(this.#plan.notAfter ?? 0, now);
+    return isTooLate(this.#plan.notAfter ?? NO_DEADLINE, now);
   }
 
   /**

@@ -24,6 +24,7 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import { EXACT, HEADS, PATCHES, PURGES } from "../messages/capabilities.ts";
 import type { ReplicateReply } from "../messages/replicas.ts";
+import { NO_CLIENT, NO_DEADLINE, TRY_AGAIN } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
@@ -215,7 +216,7 @@ export class QuorumRead implements Task {
       purpose: over === undefined ? "repair" : "client",
       entry: toRepair,
       over: over ?? toRepair.version - 1,
-      notAfter: 0,
+      notAfter: NO_DEADLINE,
     } as const;
     outbox.event({ type: "readRepaired", replicas: lacking.length });
     for (const { member } of lacking) {
@@ -246,7 +247,7 @@ export class QuorumRead implements Task {
     }
     if (status === "full") this.#refusing.add(from);
     if (status === "newer") this.#newer(from, reply.heldVersion, now);
-    else if (status === "ring" && this.#rounds > 1 && view.allSupport(EXACT)) this.#prepare(now);
+    else if (status === TRY_AGAIN && this.#rounds > 1 && view.allSupport(EXACT)) this.#prepare(now);
     else this.#retry(now);
   }
 
@@ -341,7 +342,7 @@ export class QuorumRead implements Task {
  * that was not asked may still hold a newer entry.
  */
 export function isNothing(entry: Entry | undefined): boolean {
-  return entry === undefined || (entry.value === undefined && entry.opClient === 0);
+  return entry === undefined || (entry.value === undefined && entry.opClient === NO_CLIENT);
 }
 
 /** Returns a tombstone that stands for the latest clear of the key's hash slot, if a replica reports one. */
@@ -349,7 +350,7 @@ function clearedAs(key: string, answers: readonly Answer[]): Entry | undefined {
   const version = answers.reduce((most, { reply }) => Math.max(most, reply.clearedVersion), 0);
   if (version === 0) return undefined;
   const tombstone = { key, version, origin: 0, expiresAt: 0, format: 0, value: undefined } as const;
-  return { ...tombstone, opClient: 0, opSeq: 0, opAttempt: 0 };
+  return { ...tombstone, opClient: NO_CLIENT, opSeq: 0, opAttempt: 0 };
 }
 
 /**

@@ -10,9 +10,8 @@
 import { batchesOf } from "../../base/batch-by-destination.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
+import { SLOTS_MAX } from "../messages/limits.ts";
 
-/** The most slots that fit in one request. */
-const BATCH_SLOTS_MAX = 1_024;
 /** The replica with the lowest cost is asked. Each of its failed requests adds `FAILURE_COST`. */
 const COSTS = { ready: 0, warming: 1, indirect: 3, unreachable: 1e9 } as const;
 const FAILURE_COST = 2;
@@ -56,7 +55,7 @@ export class ScanPlanner {
   /** Groups the slots by first replica. The batches are ordered by their first slots. */
   divide(slots: readonly Slot[]): ScanBatch[] {
     const routing = this.#routing;
-    const batches = batchesOf(slots, (slot) => routing.preferenceList(slot)[0] ?? NO_MEMBER, BATCH_SLOTS_MAX);
+    const batches = batchesOf(slots, (slot) => routing.preferenceList(slot)[0] ?? NO_MEMBER, SLOTS_MAX);
     return batches.map(({ to, items }) => ({ member: to, slots: items, isAlone: true }));
   }
 
@@ -90,7 +89,7 @@ export class ScanPlanner {
       }
       this.#chosen.set(slot, chosen);
     }
-    const batches = batchesOf(picks, ({ id }) => id, BATCH_SLOTS_MAX);
+    const batches = batchesOf(picks, ({ id }) => id, SLOTS_MAX);
     return batches.map(({ to, items }) => ({
       member: to,
       slots: items.map(({ slot }) => slot),

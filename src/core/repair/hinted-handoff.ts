@@ -24,6 +24,7 @@ import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from ".
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { EXACT } from "../messages/capabilities.ts";
+import { SLOTS_MAX } from "../messages/limits.ts";
 import type { CatchUpReply } from "../messages/replicas.ts";
 import {
   type ClearReplica,
@@ -33,6 +34,7 @@ import {
   type ReplicateReply,
   replicateOf,
 } from "../messages/replicas.ts";
+import { BEGUN_UNKNOWN, NO_DEADLINE, TRY_AGAIN } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import type { ReplicationOptions } from "../options.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
@@ -46,7 +48,7 @@ import type { Store } from "../store/store.ts";
 const HINT_OVERHEAD_BYTES = 320;
 /** Timeout after which an unacknowledged hint is sent again. */
 const REPLAY_TIMEOUT_MS = 1_000;
-const CLEAR_SLOTS_MAX = 1_024;
+const CLEAR_SLOTS_MAX = SLOTS_MAX;
 /** The most hints in flight to one replica while this node is busy with client requests. */
 const BUSY_IN_FLIGHT_MAX = 4;
 /**
@@ -363,7 +365,7 @@ export class HintedHandoff {
     if (operations.length === 0) return undefined;
     const { version: baseVersion, origin: baseOrigin, value } = entry;
     const base = { baseVersion, baseOrigin, hadValue: value !== undefined };
-    return { kind: "decide", basis: "again", entry, operations, notAfter: 0, ...base, ...ids };
+    return { kind: "decide", basis: "again", entry, operations, notAfter: NO_DEADLINE, ...base, ...ids };
   }
 
   /** Resends the `clear` requests that the replica missed, with up to 1,024 slots per message. */
@@ -383,7 +385,7 @@ export class HintedHandoff {
       slots.sort((a, b) => a - b);
       const id = this.#parts.nextId();
       const { version, opClient, opSeq, attempt } = clear;
-      const operation = { opClient, opSeq, attempt, begunAt: 0 };
+      const operation = { opClient, opSeq, attempt, begunAt: BEGUN_UNKNOWN };
       const message = { kind: "clearReplica", id, ringId, slots, version, ...operation } as const;
       target.clearsInFlight.set(id, { message, sentMs: now.monoMs });
       this.#parts.outbox.peer(member, message);
@@ -396,7 +398,7 @@ export class HintedHandoff {
     const message = target?.clearsInFlight.get(reply.id)?.message;
     if (target === undefined || message === undefined) return false;
     target.clearsInFlight.delete(reply.id);
-    if (reply.status !== "ring") {
+    if (reply.status !== TRY_AGAIN) {
       for (const slot of message.slots) {
         const clear = target.cleared.get(slot);
         if (clear !== undefined && isSameClear(clear, message)) target.cleared.delete(slot);
@@ -441,7 +443,7 @@ export class HintedHandoff {
       hint.sentMs = Number.NEGATIVE_INFINITY;
       // The target has a newer version than the hinted one, which this node may lack: start a read repair.
       if (reply.status === "newer" && reply.heldVersion > sent.version) this.#parts.repair(sent.key, now);
-      const isDone = reply.status !== "clock" && reply.status !== "late" && reply.status !== "ring";
+      const isDone = reply.status !== "clock" && reply.status !== "late" && reply.status !== TRY_AGAIN;
       const held = this.#parts.store.head(hint.slot, hint.key);
       if (isDone && (held === undefined || Math.min(held.version, hint.version) <= sent.version)) {
         this.#remove(target, sent.key);

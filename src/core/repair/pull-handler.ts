@@ -3,7 +3,9 @@
 // received. The receiver does not depend on the order: releases up to 0.4.0 send in key order.
 
 import type { Slot } from "../../base/ids.ts";
+import { PULL_ENTRIES_MAX } from "../messages/limits.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
+import { REFUSED } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { positionOf, SlotWalk, STEP_ENTRIES_MAX } from "../store/slot-walk.ts";
 import type { Store, WalkPosition } from "../store/store.ts";
@@ -15,7 +17,7 @@ import type { CopyParts } from "./slot-copy-job.ts";
  */
 const ANSWER_BYTES_MAX = 128 * 1024;
 /** The most entries in a reply while clients are served. Otherwise twice as many: the protocol's limit. */
-const ANSWER_ENTRIES_MAX = 256;
+const ANSWER_ENTRIES_MAX = PULL_ENTRIES_MAX / 2;
 
 export interface PullParts extends Pick<CopyParts, "store" | "slots" | "view" | "purges"> {
   readonly hasTrustedSnapshot?: boolean;
@@ -35,7 +37,7 @@ export function answerPull(
   const offersLoaded = pull.kind === "pullLoaded" && parts.hasTrustedSnapshot === true;
   const since = pull.kind === "pullNewer" ? pull.since : 0;
   if ((pull.kind !== "pull" || !pull.isRehearsal) && view.ring?.id !== pull.ringId)
-    return { kind: "pulled", id, status: "ring", ...nothing, isBusy };
+    return { kind: "pulled", id, status: REFUSED.otherRing, ...nothing, isBusy };
 
   const page = new Page(store, {
     since,

@@ -12,14 +12,15 @@
 // smaller, but under load most ranges have a write in flight.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { SLOTS_MAX } from "../messages/limits.ts";
 import type { PullReply } from "../messages/replicas.ts";
 import type { KeyFingerprints } from "./key-fingerprints.ts";
 
 /** A pull asks for twice the slots that the last reply had room for, within these bounds. */
 const SLOTS_MIN = 4;
-const SLOTS_MAX = 256;
+const USUAL_SLOTS_MAX = 256;
 /** Only slots that clients wait for make a pull this large: the protocol's limit. */
-const AWAITED_SLOTS_MAX = 1_024;
+const AWAITED_SLOTS_MAX = SLOTS_MAX;
 /** The pause after a reply, as a multiple of its delay. Storing the entries uses up about half of it. */
 const PAUSE_PER_DELAY = 2;
 /** A longer pause would answer a stall rather than load. */
@@ -76,7 +77,7 @@ export class PullQueue {
   /** The queued slots that clients are waiting for. The next pull starts with them. */
   readonly #promoted = new Set<Slot>();
   /** An estimate of how many slots fit into one reply. Requesting more would compute digests in vain. */
-  #slotsUseful = SLOTS_MAX;
+  #slotsUseful = USUAL_SLOTS_MAX;
   /** Whether the last reply had no room for all requested slots. */
   #wasFull = false;
   #quickestMs = Number.POSITIVE_INFINITY;
@@ -131,7 +132,7 @@ export class PullQueue {
     // A reply ends when it is full, so other slots with much data would crowd out the awaited ones. But light
     // pulls stay whole: under steady load some slot is always awaited, and the others would never be reached.
     const front = this.isAwaited ? this.#bringForward() : 0;
-    const useful = Math.min(SLOTS_MAX, this.#slotsUseful);
+    const useful = Math.min(USUAL_SLOTS_MAX, this.#slotsUseful);
     // The first pull is small, to measure the round-trip time.
     const wanted = this.#quickestMs === Number.POSITIVE_INFINITY ? SLOTS_MIN : useful;
     const sizeMax = front > 0 && this.#wasFull ? front : Math.max(front, wanted);

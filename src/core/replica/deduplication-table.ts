@@ -24,6 +24,7 @@
 import { mix32 } from "../../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { DecidedOperation } from "../messages/replicas.ts";
+import { BEGUN_UNKNOWN, NO_CLIENT } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 
 /** A replica's deduplication record for one client write. */
@@ -55,7 +56,12 @@ export const PLAIN = 1;
 export const ABOVE_HELD = 2;
 
 /** The values of the operation ID fields in a message that is not part of a client's write. */
-export const NO_OPERATION = Object.freeze({ opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 });
+export const NO_OPERATION = Object.freeze({
+  opClient: NO_CLIENT,
+  opSeq: 0,
+  attempt: 0,
+  begunAt: BEGUN_UNKNOWN,
+});
 
 /** Records are numbered from 1, so that zeroed memory means "no record". */
 const NONE = 0;

@@ -24,6 +24,7 @@ import type {
   ReplicateReply,
   ReplicateStatus,
 } from "../messages/replicas.ts";
+import { NO_CLIENT, NO_DEADLINE, REFUSED, TRY_AGAIN } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { isFromLoader, LOCK_KEPT_MS } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -75,7 +76,7 @@ export class PaxosAcceptor {
     const limit = Math.max(held, read.clearedVersion, promised);
     // Refuse a Paxos ballot dated far in the future. Promising it would block proposers with correct clocks.
     if (isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: limit }))
-      return { ...reply, status: "ring", entry: undefined, counts: false };
+      return { ...reply, status: REFUSED.clockSkew, entry: undefined, counts: false };
     clock.observe(version, now.wallMs);
     if (version <= limit) return { ...reply, refusedBy: limit };
     // A replica that is still copying the hash slot makes no Paxos promise. It is in no quorum, and a promise
@@ -134,7 +135,7 @@ export class PaxosAcceptor {
     const slot = slotOfKey(entry.key);
     const reply = this.check(message, { from, slot }, now);
     const { store, clock, slots, promises } = this.#parts;
-    if (reply.status === "ring" || reply.status === "late" || reply.status === "clock")
+    if (reply.status === TRY_AGAIN || reply.status === "late" || reply.status === "clock")
       slots.flagForRepair(slot);
     else clock.observe(entry.version, now.wallMs);
     if (reply.status !== "stored") return reply;
@@ -200,11 +201,11 @@ export class PaxosAcceptor {
     if (this.#wasStored(entry, counts)) return reply("stored");
     const isAbandoned = purpose === "client" && this.#isAbandoned(message, held);
     if (isAbandoned || this.#isFenced(message)) return reply("fenced");
-    if (basis === "held" && !counts) return reply("ring");
+    if (basis === "held" && !counts) return reply(REFUSED.stillCopying);
     const ttlMs = entry.expiresAt - now.wallMs;
     const isTaking = ttlMs > LOCK_KEPT_MS && !message.hadValue && basis !== "again";
     if (isTaking && mayBeHeldUnseen(store.clearedVersion(slot), { ...entry, ttlMs }, now.wallMs))
-      return reply("ring");
+      return reply(REFUSED.lockWithheld);
     const cutoff = purpose === "client" ? store.cutoffOf(entry, store.clearedVersion(slot)) : 0;
     const cleared = Math.max(
       cutoff,
@@ -226,9 +227,7 @@ export class PaxosAcceptor {
     const isKept = isBlind && transactions.blocks(held, entry, now);
     const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
     if (isAbove && isFitting && mayStore) return reply("stored");
-    // A Paxos round in flight blocks this hinted handoff. The status "ring" normally reports a ring mismatch,
-    // and is reused here because it makes the sender retry later.
-    if (isAbove && isFitting && purpose === "hint") return reply("ring");
+    if (isAbove && isFitting && purpose === "hint") return reply(REFUSED.keyBlocked);
     if (isKept) return reply("newer", held.version);
     const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
     return reply("newer", heldVersion);
@@ -275,7 +274,7 @@ export class PaxosAcceptor {
   /** Whether this replica has stored the entry before, in which case the message is a resend. */
   #wasStored(entry: Entry, countsNow: boolean): boolean {
     const known = this.#parts.operations.find(entry.opClient, entry.opSeq);
-    return entry.opClient > 0 && wasStored(entry, known, countsNow);
+    return entry.opClient !== NO_CLIENT && wasStored(entry, known, countsNow);
   }
 
   /**
@@ -303,7 +302,7 @@ export class PaxosAcceptor {
   #remember({ entry, operations, notAfter }: Decide, wasInSync: boolean): void {
     const { operations: table } = this.#parts;
     const { version, opClient, opSeq, opAttempt } = entry;
-    const marks = notAfter === 0 ? 0 : ABOVE_HELD;
+    const marks = notAfter === NO_DEADLINE ? 0 : ABOVE_HELD;
     const stored = { version, attempt: opAttempt, number: rememberedOfAny(entry), wasInSync };
     table.record(opClient, opSeq, stored, marks);
     if (operations.length === 0) return;
@@ -330,7 +329,7 @@ function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: Entry
  * recognised by having no deadline: all other messages from peers have one.
  */
 function isHint({ basis, notAfter }: Decide, isOwn: boolean): boolean {
-  return basis === "again" && notAfter === 0 && !isOwn;
+  return basis === "again" && notAfter === NO_DEADLINE && !isOwn;
 }
 
 /**

@@ -18,6 +18,7 @@ import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { DATA_VERSIONS } from "../messages/capabilities.ts";
 import type { PendingCutoff } from "../messages/replicas.ts";
+import { VERSION_UNCHOSEN } from "../messages/special-values.ts";
 import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 
@@ -65,7 +66,8 @@ export class PendingCutoffs {
   /** Whether a pending cutoff may cover data of this version under the key. */
   mayCover(slot: Slot, key: string, dataVersion: number): boolean {
     return this.#pending.some(
-      (each) => (each.version === 0 || each.version >= dataVersion) && includes(each, slot, key),
+      (each) =>
+        (each.version === VERSION_UNCHOSEN || each.version >= dataVersion) && includes(each, slot, key),
     );
   }
 
@@ -82,12 +84,15 @@ export class PendingCutoffs {
   open(scope: Partial<Scope>, now: Now): Announcement {
     const { store, view, nextId } = this.#parts;
     const name = { origin: store.hashOf(view.self) >>> 0, id: nextId() };
-    return this.#add({ ...name, ...ALL_KEYS, ...scope, version: 0, ttlMs: PENDING_MS_MAX }, now);
+    return this.#add(
+      { ...name, ...ALL_KEYS, ...scope, version: VERSION_UNCHOSEN, ttlMs: PENDING_MS_MAX },
+      now,
+    );
   }
 
   /** Records and passes on the cutoff, or 0 if none was chosen. Does nothing the second time. */
   close(announcement: Announcement, version: number, now: Now): void {
-    if (announcement.version > 0) return;
+    if (announcement.version !== VERSION_UNCHOSEN) return;
     announcement.version = Math.max(version, NO_CUTOFF);
     for (const member of announcement.told) this.send(announcement, member, now);
   }
@@ -116,13 +121,15 @@ export class PendingCutoffs {
   received(message: PendingCutoff, now: Now): void {
     const known = this.#pending.find(({ id, origin }) => id === message.id && origin === message.origin);
     if (known === undefined) this.#add(message, now);
-    else if (message.version > 0) this.close(known, message.version, now);
+    else if (message.version !== VERSION_UNCHOSEN) this.close(known, message.version, now);
   }
 
   /** Drops the announcements that are too old, or whose cutoff the store has applied. */
   review(now: Now): void {
     this.#pending = this.#pending.filter(
-      (each) => each.untilMs > now.monoMs && (each.version === 0 || !this.#isApplied(each, each.version)),
+      (each) =>
+        each.untilMs > now.monoMs &&
+        (each.version === VERSION_UNCHOSEN || !this.#isApplied(each, each.version)),
     );
   }
 

@@ -43,6 +43,13 @@ import type {
   ReplicateReply,
   ReplicateStatus,
 } from "../messages/replicas.ts";
+import {
+  BEGUN_UNKNOWN,
+  NO_CLIENT,
+  NO_DEADLINE,
+  REFUSED,
+  VERSION_UNCHOSEN,
+} from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched, isWrittenBy } from "../store/entry.ts";
@@ -94,7 +101,7 @@ export class Replica {
    */
   read(request: ReadReplica): ReadReplicaReply {
     const reply = this.readStored(request);
-    if (reply.entry !== undefined || !reply.counts || request.opClient > 0) return reply;
+    if (reply.entry !== undefined || !reply.counts || request.opClient !== NO_CLIENT) return reply;
     const entry = this.#parts.purges.unconfirmedTombstone(slotOfKey(request.key), request.key);
     return entry === undefined ? reply : { ...reply, entry };
   }
@@ -106,7 +113,7 @@ export class Replica {
     const reply = {
       kind: "readReply",
       id,
-      status: "ring",
+      status: REFUSED.otherRing,
       counts: false,
       isNewcomer: false,
       entry: undefined,
@@ -115,20 +122,20 @@ export class Replica {
     } as const;
     // One ring change at the sender may have been two here, if gossip delivered it in parts.
     const isFormer =
-      request.opClient > 0 &&
+      request.opClient !== NO_CLIENT &&
       (request.ringId === view.previousRing?.id || request.ringId === view.olderRingId);
     if (view.ring === undefined || (request.ringId !== view.ring.id && !isFormer)) return reply;
     if (!isFormer && !view.ring.isReplica(slot, view.self)) return { ...reply, status: "notReplica" };
     this.demand(slot);
     const known = operations.find(request.opClient, request.opSeq);
-    if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
+    if (request.opClient !== NO_CLIENT) operations.fence(request.opClient, request.opSeq, request.attempt);
     // An older coordinator passes any selection on, and would take a head for the value.
     const select = selectsHead(request.select) && !view.allSupport(HEADS) ? OUTLINE : request.select;
     const entry = store.peek(slot, request.key, select);
     // Count the read to delay the key's eviction. The other replicas get this read too, so they are not told.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
-    const isKnown = request.opClient === 0 || known.wasInSync || isWrittenBy(entry, request);
+    const isKnown = request.opClient === NO_CLIENT || known.wasInSync || isWrittenBy(entry, request);
     const remembers = isKnown || operations.isCompleteSince(slot, request.begunAt);
     if (isFormer) {
       const counts = remembers && slots.wasInSyncUntilLost(slot, request.begunAt);
@@ -172,7 +179,7 @@ export class Replica {
   mayHaveForgotten(write: Pick<ReadReplica, "key" | "opClient" | "opSeq" | "begunAt">): boolean {
     const { operations, store } = this.#parts;
     const { key, opClient, opSeq, begunAt } = write;
-    if (begunAt === 0 || !operations.hasDroppedSince(begunAt)) return false;
+    if (begunAt === BEGUN_UNKNOWN || !operations.hasDroppedSince(begunAt)) return false;
     return !this.knows(opClient, opSeq) && !isWrittenBy(store.head(slotOfKey(key), key), write);
   }
 
@@ -193,7 +200,7 @@ export class Replica {
   copied(entry: Entry, slot: Slot, now: Now): void {
     const { operations, slots } = this.#parts;
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
-    if (opClient === 0 || !slots.isInSync(slot)) return;
+    if (opClient === NO_CLIENT || !slots.isInSync(slot)) return;
     const isRecorded = isBatched(entry)
       ? operations.operationsOf(entry).length > 0
       : this.knows(opClient, opSeq);
@@ -290,9 +297,7 @@ export class Replica {
       if (invalidated >= entry.version) return refused(reply, "newer", invalidated);
     }
     if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.blocks(held, entry, now))) {
-      // A Paxos promise or a transaction blocks the key. The sender of a repair or hinted handoff must retry
-      // later. The status "ring", which normally reports a ring mismatch, has that effect.
-      if (purpose !== "client") return refused(reply, "ring");
+      if (purpose !== "client") return refused(reply, REFUSED.keyBlocked);
       const promised = promises.of(slot, entry.key);
       return refused(reply, "newer", Math.max(promised, held?.version ?? 0));
     }
@@ -326,10 +331,10 @@ export class Replica {
     const { view, outbox, isTimeKnown } = this.#parts;
     const { entry, purpose } = request;
     // Until this node has a ring and has checked its clock against its peers, make the sender retry.
-    if (view.ring === undefined || !isTimeKnown(now)) return "ring";
-    if (purpose === "client" && request.ringId !== view.ring.id) return "ring";
+    if (view.ring === undefined || !isTimeKnown(now)) return REFUSED.notReady;
+    if (purpose === "client" && request.ringId !== view.ring.id) return REFUSED.otherRing;
     if (!view.ring.isReplica(slot, view.self)) return "notReplica";
-    if (request.notAfter > 0 && now.monoMs > request.notAfter) return "late";
+    if (request.notAfter !== NO_DEADLINE && now.monoMs > request.notAfter) return "late";
     // Reject a version that is dated too far in the future. This node's own writes are exempt. They take
     // their versions from the local clock, or from versions that other nodes have already accepted.
     if (from !== view.self && purpose === "client" && this.#isTooFarAhead(slot, entry, now)) {
@@ -359,20 +364,20 @@ export class Replica {
       this.#parts.promises.newest(),
     );
     if (isOtherRing || isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: newest })) {
-      if (version > 0) for (const slot of slots) states.flagForRepair(slot);
-      return { ...refusal, status: "ring", newest: 0, known: 0 };
+      if (version !== VERSION_UNCHOSEN) for (const slot of slots) states.flagForRepair(slot);
+      return { ...refusal, status: isOtherRing ? REFUSED.otherRing : REFUSED.clockSkew, newest: 0, known: 0 };
     }
     const { fence, version: known } = operations.find(opClient, opSeq);
     // Advance the clock even if the clear is refused: another replica may have applied this version.
-    if (version > 0) clock.observe(version, now.wallMs);
-    if (version > 0 && attempt < fence) {
+    if (version !== VERSION_UNCHOSEN) clock.observe(version, now.wallMs);
+    if (version !== VERSION_UNCHOSEN && attempt < fence) {
       // The retry may fail, and then only anti-entropy brings this copy in line with such a replica.
       for (const slot of slots) if (version > store.clearedVersion(slot)) states.flagForRepair(slot);
       return { ...refusal, status: "fenced", newest: 0, known };
     }
     const counts = this.#countsForClear(request, known);
-    if (version === 0) {
-      if (opClient > 0) operations.fence(opClient, opSeq, attempt);
+    if (version === VERSION_UNCHOSEN) {
+      if (opClient !== NO_CLIENT) operations.fence(opClient, opSeq, attempt);
     } else {
       // A repeated clear does not scan the slot again.
       for (const slot of slots) if (version > store.clearedVersion(slot)) store.clear(slot, version);
@@ -389,7 +394,7 @@ export class Replica {
    */
   #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
     const { slots: states, operations } = this.#parts;
-    const isTold = version > 0 || known > 0;
+    const isTold = version !== VERSION_UNCHOSEN || known > 0;
     if (!isTold && attempt > 1 && operations.hasDroppedSince(begunAt)) return slots.map(() => false);
     return slots.map((slot) => {
       const canTell = isTold || (attempt <= 1 && !states.isNewcomer(slot));
@@ -416,7 +421,7 @@ export function mayBeRepeated(version: number, { wallMs }: Now): boolean {
 
 /** The flags to record with a write for detecting retries; 0 unless it is an unconditional client write. */
 function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId): number {
-  if (purpose !== "client" || notAfter === 0 || over !== entry.version - 1) return 0;
+  if (purpose !== "client" || notAfter === NO_DEADLINE || over !== entry.version - 1) return 0;
   return (entry.value === undefined ? 0 : PLAIN) | (from === NO_MEMBER ? 0 : ABOVE_HELD);
 }
 
@@ -454,7 +459,7 @@ function otherVersionOf(
   held: EntryHead | undefined,
   known: KnownOperation,
 ): number {
-  if (entry.opClient === 0) return 0;
+  if (entry.opClient === NO_CLIENT) return 0;
   if (held !== undefined && isEarlierRound(held, entry)) return over <= held.version ? 0 : held.version;
   return known.version !== entry.version && known.attempt <= entry.opAttempt ? known.version : 0;
 }
@@ -498,6 +503,6 @@ function isSameWrite(held: EntryHead, entry: Entry): boolean {
  */
 function isEarlierRound(held: EntryHead, entry: Entry): boolean {
   const { opClient, opSeq, opAttempt } = held;
-  if (opClient === 0 || opClient !== entry.opClient || opSeq !== entry.opSeq) return false;
+  if (opClient === NO_CLIENT || opClient !== entry.opClient || opSeq !== entry.opSeq) return false;
   return opAttempt === entry.opAttempt && held.version < entry.version;
 }

@@ -9,6 +9,7 @@
 
 import type { Hashes } from "../../base/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
+import { FOLLOWED_MAX, RULES_MAX } from "../messages/limits.ts";
 import type { FollowReply } from "../messages/replies.ts";
 import type { FollowRequest } from "../messages/requests.ts";
 import type { InvalidationRules } from "./invalidation-table.ts";
@@ -16,10 +17,8 @@ import type { StoreWatch } from "./store.ts";
 
 /** Capacity of the log. After this many changes without a poll, logging stops and the buffer is freed. */
 const CHANGES_MAX = 65_536;
-/** The limit on the number of changed keys in one reply. Equals the wire limit `FOLLOWED_MAX`. */
-export const REPLY_CHANGES_MAX = 16_384;
-/** Invalidations in the log. A client that has missed more starts over. Equals the wire limit. */
-const LOGGED_RULES_MAX = 1_000;
+/** Invalidations in the log. A client that has missed more starts over. One reply holds them all. */
+const LOGGED_RULES_MAX = RULES_MAX;
 
 /** If this node's data may be staler than this, it answers a near cache's poll with `behind`. */
 const AGE_MS_MAX = 60_000;
@@ -69,7 +68,7 @@ export class ChangeLog implements StoreWatch {
     const { unsettled } = standing;
     const reply = { kind: "followed", id, term: this.#term, next: this.#count } as const;
     const isOverflow =
-      term === this.#term && (missed + unsettled.length > REPLY_CHANGES_MAX || next < this.#rulesFrom);
+      term === this.#term && (missed + unsettled.length > FOLLOWED_MAX || next < this.#rulesFrom);
     if (isOverflow) this.overflowsTotal++;
     if (term !== this.#term || missed < 0 || isOverflow)
       return { status: "lost", ageMs: 0, changed: [], ...reply };

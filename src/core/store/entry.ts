@@ -2,6 +2,7 @@
 // store and the replication code share them, so that all replicas decide alike.
 
 import { emptyAtOf } from "../collections/collection-format.ts";
+import { NO_CLIENT } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { freshUntil, isEvictionExempt, isNegativeOrPlaceholder } from "../shared/entry-metadata.ts";
 
@@ -91,7 +92,7 @@ const INVALIDATED_ORIGIN_STEP = 4;
  */
 export function invalidatedEntryOf(entry: Entry): Entry {
   const origin = Math.min(0xffff_ffff, entry.origin + INVALIDATED_ORIGIN_STEP);
-  return tombstoneOf({ ...entry, origin, opClient: 0, opSeq: 0, opAttempt: 0 });
+  return tombstoneOf({ ...entry, origin, opClient: NO_CLIENT, opSeq: 0, opAttempt: 0 });
 }
 
 /** Copies an entry into the usual hidden class. One that a spread has made would deoptimize the store. */

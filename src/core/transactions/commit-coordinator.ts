@@ -13,6 +13,7 @@
 // Their abort is a write of the record, so it comes to this node, which refuses it while it is preparing. If
 // this node fails, another replica of the record accepts the abort as usual.
 
+import { BEGUN_BEFORE_START } from "../messages/special-values.ts";
 import type { TransactionItem } from "../messages/values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { prepareChange, type TransactionOutcome } from "../replica/write-intents.ts";
@@ -52,7 +53,7 @@ export interface TransactionPlan {
   readonly isToAll?: boolean;
   /** Whether this is a retry, so that an earlier attempt may already have run the transaction. */
   readonly isRepeat: boolean;
-  /** When the client first sent the commit; 1 if that was before this process started. */
+  /** When the client first sent the commit, or `BEGUN_BEFORE_START`. */
   readonly begunAt: number;
   readonly untilMs: number;
 }
@@ -89,7 +90,10 @@ export class CommitCoordinator implements Task {
 
   start(now: Now): void {
     const { record, batches, isRepeat, begunAt } = this.#plan;
-    if (isRepeat && (begunAt === 1 || this.#transactions.mayBeRemoved(record, now.monoMs - begunAt, now))) {
+    if (
+      isRepeat &&
+      (begunAt === BEGUN_BEFORE_START || this.#transactions.mayBeRemoved(record, now.monoMs - begunAt, now))
+    ) {
       this.#lookUp(now);
       return;
     }
@@ -155,8 +159,9 @@ export class CommitCoordinator implements Task {
     this.#transactions.readRecord(record, now, (outcome, at) => {
       if (outcome === "committed") this.#answer(DONE, at);
       else if (outcome === "aborted") this.#answer(this.#unlessCleared(CONFLICT, at), at);
-      // A node that has run for longer may find that the retry is recent enough.
-      else this.#answer(outcome === "unknown" || begunAt === 1 ? UNKNOWN : FORGOTTEN, at);
+      // This node cannot tell the age of a commit that began before it started. `UNKNOWN` lets the client
+      // ask another node, whereas `FORGOTTEN` ends its retries.
+      else this.#answer(outcome === "unknown" || begunAt === BEGUN_BEFORE_START ? UNKNOWN : FORGOTTEN, at);
     });
   }
 

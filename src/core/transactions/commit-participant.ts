@@ -25,6 +25,7 @@ import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import { FOLLOWED_MAX, SETTLED_KEYS_MAX } from "../messages/limits.ts";
 import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
 import { type Change, type Entry, VALUE_FORMAT, type WriteMode } from "../messages/values.ts";
@@ -37,7 +38,6 @@ import {
   type TransactionOutcome,
 } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
-import { REPLY_CHANGES_MAX } from "../store/change-log.ts";
 import { invalidatedEntryOf, isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 
@@ -66,8 +66,6 @@ const RESTART_GRACE_MS = 600_000;
 const OUTCOMES_MAX = 20_000;
 /** The most undecided transactions tracked. Further ones are resolved only when their keys are accessed. */
 const OPEN_MAX = 20_000;
-/** The most keys in a `settle` message. A longer list is split. */
-const SETTLED_KEYS_MAX = 100;
 /** The most keys of a transaction that a replica settles unasked at once. The rest follow in ticks. */
 const STEP_KEYS_MAX = 1_024;
 
@@ -146,7 +144,7 @@ export class CommitParticipant implements PreparedValues {
 
   unsettled(): readonly string[] {
     // More keys than a reply holds make a near cache start over, whichever they are.
-    return [...this.#open.values()].flatMap(({ keys }) => firstOf(keys, REPLY_CHANGES_MAX + 1));
+    return [...this.#open.values()].flatMap(({ keys }) => firstOf(keys, FOLLOWED_MAX + 1));
   }
 
   /** Tracks a write intent that was just stored, or resolves it if its transaction is already decided. */

@@ -8,6 +8,8 @@
 // The version check keeps the `put` safe.
 
 import type { Slot } from "../../base/ids.ts";
+import { DECIDED_OPERATIONS_MAX } from "../messages/limits.ts";
+import { CANCEL_RESERVATION_MS } from "../messages/special-values.ts";
 import { isRevision } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
@@ -15,8 +17,6 @@ import type { Now } from "../state-machine.ts";
 import { memberCountOf } from "./collection-edits.ts";
 import { isPreparing, mayBeDone, PaxosProposer, type ProposedWrite } from "./paxos-proposer.ts";
 
-/** The most writes in one Paxos batch, as limited by the message format. Further writes stay queued. */
-const BATCH_CHANGES_MAX = 1_024;
 /** A batch takes no further write once its edits name this many members, so that it is applied quickly. */
 const BATCH_MEMBERS_MAX = 16_384;
 /** The longest that a client may reserve a key. If the client crashes, other writes wait this long. */
@@ -96,7 +96,7 @@ export class KeyQueues {
   reserve(change: QueuedWrite, holdMs: number, now: Now): void {
     const { key, opClient, write } = change.request;
     // An `async` write bypasses this queue and could not end a reservation, so it gets none.
-    if (holdMs === 0 || write === "async") {
+    if (holdMs === CANCEL_RESERVATION_MS || write === "async") {
       if (this.#reservations.get(key)?.opClient === opClient) this.#release(key);
       change.answer({ status: "ok", outcome: false }, now);
       return;
@@ -212,7 +212,7 @@ export class KeyQueues {
         break;
       (mayBeDone(this.#context, next) === isRetry ? taken : passed).push(next);
       if (next.request.change.type === "edit") members += memberCountOf(next.request.change);
-      if (taken.length === BATCH_CHANGES_MAX || members >= BATCH_MEMBERS_MAX) break;
+      if (taken.length === DECIDED_OPERATIONS_MAX || members >= BATCH_MEMBERS_MAX) break;
     }
     queue.waiting = [...passed, ...waiting.slice(taken.length + passed.length)];
     return taken;

@@ -4,6 +4,7 @@
 // arrives (`core/write/key-queues.ts`). Reserving is only an optimization, so a failed reservation is
 // ignored.
 
+import { CANCEL_RESERVATION_MS } from "../../core/messages/special-values.ts";
 import { RESERVATION_MS_MAX } from "../../core/write/key-queues.ts";
 import { ask } from "../command-call.ts";
 import type { Keyspace } from "../keyspace.ts";
@@ -28,5 +29,6 @@ export async function reserve(keyspace: Keyspace, keys: readonly string[]): Prom
 
 /** Releases the reservations of keys that the caller did not write. Does not wait for the replies. */
 export function release(keyspace: Keyspace, keys: readonly string[]): void {
-  for (const key of keys) keyspace.write(key, { type: "reserve", holdMs: 0 }, { settle: () => {} });
+  for (const key of keys)
+    keyspace.write(key, { type: "reserve", holdMs: CANCEL_RESERVATION_MS }, { settle: () => {} });
 }

@@ -7,10 +7,8 @@
 
 import { equalLists } from "../../base/acl-grants.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { MEMBERS_MAX } from "../../core/messages/limits.ts";
 import type { MemberStatus, SecretsStatus } from "../../core/status.ts";
-
-/** Maximum members whose secret fingerprints are recorded; further members are ignored. */
-const MEMBERS_MAX = 4_096;
 
 /** Records each member's secret fingerprints, and finds the members that differ from the majority. */
 export class SecretRotationTracker {

@@ -2,7 +2,8 @@
 // are cheap and rare branches are common (FoundationDB calls this buggification). `--full` runs the simulator
 // with the production constants.
 //
-// A constant that is not found is an error, so a rename cannot silently disable its scaling.
+// A constant that is not found is an error, so a rename cannot silently disable its scaling. To make messages
+// smaller, scale the sender's constant: those in `core/messages/limits.ts` also bind other senders.
 
 /** The simulator's replacement values for constants, by source file path. */
 export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> = {
@@ -11,7 +12,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   // More operations than any seed makes. At its real size this table would dominate a run's memory.
   "src/core/options.ts": { OPERATIONS_MAX: 16_384 },
   // Small batches: copying and dropping slots take many rounds, and replies end in the middle of a slot.
-  "src/core/repair/pull-queue.ts": { SLOTS_MAX: 24, AWAITED_SLOTS_MAX: 48 },
+  "src/core/repair/pull-queue.ts": { USUAL_SLOTS_MAX: 24, AWAITED_SLOTS_MAX: 48 },
   "src/core/repair/slot-copy-job.ts": { ASSIGNED_SLOTS_MAX: 48 },
   "src/core/repair/pull-handler.ts": { ANSWER_ENTRIES_MAX: 5 },
   "src/core/store/slot-walk.ts": { STEP_ENTRIES_MAX: 10 },
@@ -35,7 +36,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/client/requests/read-group.ts": { GROUP_READS_MAX: 3 },
   "src/client/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,
-    LACKING_MAX: 2,
+    CONFIRM_LACKING_MAX: 2,
   },
   // Short pauses, so that sets keep meeting other writes on the fast path.
   "src/client/flow-control/fast-path-gate.ts": { SETS_PER_FALLBACK: 2, PAUSE_MS_MIN: 50, PAUSE_MS_MAX: 200 },
@@ -54,7 +55,7 @@ export function isScaled(url: string): boolean {
 export function scaleSource(url: string, source: string): string {
   let scaled = source;
   for (const [name, value] of Object.entries(constantsOf(url) ?? {})) {
-    const declaration = new RegExp(`(\\bconst ${name}\\s*=\\s*)[\\d_e]+`);
+    const declaration = new RegExp(`(\\bconst ${name}\\s*=\\s*)[^;]+`);
     if (!declaration.test(scaled)) throw new Error(`Cannot scale ${name}: ${url} does not declare it`);
     scaled = scaled.replace(declaration, `$1${value}`);
   }
