@@ -42,6 +42,7 @@ export function nestedPages(): readonly Page[] {
     "cluster/README.md",
     "cluster/deploy/README.md",
     "docs/examples/README.md",
+    "test/guarantees.md",
     "docs/changelog/0.1-0.3.md",
     ...reference,
   ].map(readPage);
