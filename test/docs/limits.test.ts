@@ -7,6 +7,7 @@ import { describe, expect, test } from "vitest";
 import { RETRIES } from "../../src/client/flow-control/retry-budget.ts";
 import { CLIENT_TIMING } from "../../src/client/requests/timeouts-and-limits.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
+import { ADMITTED_SHARES } from "../../src/core/store/unevictable-budget.ts";
 import { SLICE_MS } from "../../src/disk/snapshot-writer.ts";
 import { CHANNEL_LIMITS } from "../../src/server/links/peer-send-queue.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../src/wire/limits.ts";
@@ -33,6 +34,8 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "keys with the same hash tag (`{tag}`)": [],
   "entries and their metadata": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
   "pinned entries and locks": [],
+  "those, with the old and new values of running transactions, and 130 bytes for each of the last two minutes":
+    Object.values(ADMITTED_SHARES).map((share) => share * 100),
   "log of evictions and dropped tombstones to report to other replicas": ["core/eviction PURGES_MAX"],
   "possibly stale keys queued for repair": ["core/eviction SUSPECTS_MAX"],
   tombstones: ["core/store tombstoneTtlMs"],

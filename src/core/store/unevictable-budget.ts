@@ -15,7 +15,7 @@
 export const INDEX_BYTES = 20;
 
 /** A coordinator refuses a write that would take the sum beyond this share (`core/quota`). */
-const ADMITTED_SHARES = Object.freeze({ transaction: 0.8, pinned: 0.85, lock: 0.9 });
+export const ADMITTED_SHARES = Object.freeze({ transaction: 0.8, pinned: 0.85, lock: 0.9 });
 /** A store refuses an entry that would take the sum beyond this share. */
 const STORED_SHARE = 0.93;
 /** The same for pinned entries alone. A limit on the sum would depend on the order of copies. */
