@@ -93,8 +93,9 @@ test("ringhold lock runs npm, which is a .cmd file on Windows", async (context) 
   const sandbox = new Sandbox(context);
   await sandbox.ringhold("cluster start --nodes 1 --port 0 --detach");
 
-  assert.match(await sandbox.ringhold("lock job -- npm -v"), /^\d+\.\d+\.\d+$/);
-  await assert.rejects(sandbox.ringhold("lock job -- no-such-program"), /ENOENT/);
+  // Wine's shell also prints the first line of npm.cmd.
+  assert.match(await sandbox.ringhold("lock job -- npm -v"), /^\d+\.\d+\.\d+$/m);
+  await assert.rejects(sandbox.ringhold("lock job -- no-such-program"), /exited with .*no-such-program/s);
 });
 
 test("ringhold node --cores writes a final snapshot on Ctrl-C", async (context) => {
