@@ -31,6 +31,8 @@ import type {
 export const PREPARE_MS_MAX = 60_000;
 /** A commit of several batches retries a prepare through a short outage, as starting over costs more. */
 const PREPARE_ATTEMPTS_MAX = 20;
+/** Each attempt can take seconds to fail, while the prepared keys hold up their writers. */
+const RETRY_MS_MAX = 10_000;
 const RETRY_PAUSE_MS = 100;
 
 type Prepare = Extract<OwnRequest, { kind: "write" }> & { readonly operation: OwnOperation };
@@ -169,7 +171,10 @@ export class CommitCoordinator implements Task {
     if (this.#isDeciding) return;
     this.#left--;
     const { operation } = prepare;
-    const mayRetry = this.#plan.batches.length > 1 && operation.attempt < PREPARE_ATTEMPTS_MAX;
+    const mayRetry =
+      this.#plan.batches.length > 1 &&
+      operation.attempt < PREPARE_ATTEMPTS_MAX &&
+      now.monoMs - operation.begunAt < RETRY_MS_MAX;
     if (reply.kind === "failed" && reply.elsewhere && mayRetry) {
       this.#retries.push({ ...prepare, operation: { ...operation, attempt: operation.attempt + 1 } });
     } else if (reply.kind === "failed") {
