@@ -245,7 +245,7 @@ describe("MemberEvictionGuard and newcomers", () => {
   test.each([
     ["is suspect", { liveness: "suspect" }],
     ["fills its slots after a start", { isActive: false }],
-    ["fills what the ring gave it", { isSettled: false }],
+    ["is still copying its slots", { isSettled: false }],
   ] as const)("MemberEvictionGuard replaces no member while another one %s", (_, patch) => {
     const ring = [alive("a"), alive("b"), alive("c"), alive("d", patch), stopped("x")];
 
