@@ -54,7 +54,7 @@ describe("ConnectionGate", () => {
     expect([client.destroyed, peer.destroyed, gate.count]).toEqual([false, false, 2]);
   });
 
-  test("drops connections beyond the total as they come, and takes others when some have gone", async () => {
+  test("drops connections at the total limit, and accepts them again after one closes", async () => {
     const { gate, refused, dial } = await setUp({ connectionsMax: 2 });
     const [first] = [await dial(), await dial()];
 
@@ -68,7 +68,7 @@ describe("ConnectionGate", () => {
     expect(refused).toEqual(["total"]);
   });
 
-  test("drops connections beyond those of one address", async () => {
+  test("drops connections at the limit per address", async () => {
     const { refused, dial } = await setUp({ connectionsPerAddressMax: 1 });
     await dial();
 
@@ -78,7 +78,7 @@ describe("ConnectionGate", () => {
   });
 
   // Only Linux lets two sockets bind one local port.
-  test("tells connections from one port to two servers apart", { tags: "linux" }, async () => {
+  test("tracks connections from one source port to two servers separately", { tags: "linux" }, async () => {
     const { gate, refused, clock } = await setUp();
     const other = createServer();
     gate.attach(other);
@@ -102,7 +102,7 @@ describe("ConnectionGate", () => {
     expect(gate.unauthenticatedCount).toBe(0);
   });
 
-  test("counts a connection that the system could not accept, and goes on", async () => {
+  test("counts an accept error, and keeps accepting connections", async () => {
     const { gate, refused, dial } = await setUp();
 
     servers.at(-1)!.emit("error", new Error("accept EMFILE"));
@@ -112,7 +112,7 @@ describe("ConnectionGate", () => {
     expect(refused).toEqual(["accept"]);
   });
 
-  test("hands on one connection in a turn of the event loop when many speak at once", async () => {
+  test("passes one connection per event loop turn to the server when many send at once", async () => {
     const { gate, dial, accepted } = await setUp();
     const sockets = [await dial(), await dial(), await dial(), await dial(), await dial()];
     await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(sockets.length));
@@ -157,7 +157,7 @@ describe("ConnectionGate", () => {
     expect(refused).toEqual(["strangers"]);
   });
 
-  test("backs off from an address that proved wrong things, until it has waited", async () => {
+  test("refuses new connections from an address during its back-off after failed authentications", async () => {
     const { gate, refused, clock, dial, remoteOf } = await setUp();
     const before = await dial();
     for (let index = 0; index < 100; index++) gate.recordAuthFailure("127.0.0.1:1");
@@ -175,7 +175,7 @@ describe("ConnectionGate", () => {
     expect([before.destroyed, after.destroyed]).toEqual([false, false]);
   });
 
-  test("hands a connection on once it has said something, with all that it said", async () => {
+  test("passes a connection to the server only after its first data, without losing any", async () => {
     const { gate, dial, accepted } = await setUp();
     const [silent, talker] = [await dial(), await dial()];
     const said = "x".repeat(100_000);
@@ -194,7 +194,7 @@ describe("ConnectionGate", () => {
     expect(accepted).toHaveLength(1);
   });
 
-  test("hands a silent connection on where everybody is let in", async () => {
+  test("passes a silent connection to the server when no authentication is required", async () => {
     const { dial, accepted } = await setUp({}, true);
 
     await dial();
@@ -212,7 +212,7 @@ describe("ConnectionGate", () => {
     await vi.waitFor(() => expect([gate.count, gate.unauthenticatedCount]).toEqual([0, 0]));
   });
 
-  test("cuts a crowd that has grown old in small portions", async () => {
+  test("closes many timed-out connections in small batches", async () => {
     const { gate, refused, clock, dial } = await setUp();
     const crowd = await Promise.all(Array.from({ length: 50 }, dial));
     await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(50));
@@ -257,7 +257,7 @@ describe("addressOf", () => {
     ["fe80::1%eth0:4567", "fe80:0:0:0::/64"],
     ["::1:4567", "0:0:0:0::/64"],
     ["unknown:0", "unknown"],
-  ])("takes %s for %s", (remote, address) => {
+  ])("maps %s to %s", (remote, address) => {
     expect(addressOf(remote)).toBe(address);
   });
 });
