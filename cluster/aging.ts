@@ -8,7 +8,7 @@
 // tolerance. A read that was itself delayed is inconclusive.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Prng } from "../src/base/prng.ts";
+import { Prng } from "../src/base/hashing/prng.ts";
 import type { Cache } from "../src/index.ts";
 import { startCluster } from "../src/testing/index.ts";
 import { CLUSTER, check, performanceCheck, type ScenarioOptions, type ScenarioResult } from "./scenarios.ts";

@@ -11,7 +11,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Prng } from "../src/base/prng.ts";
+import { Prng } from "../src/base/hashing/prng.ts";
 import { type CallEnd, LoadGenerator } from "../src/benchmarks/traffic/load-generator.ts";
 import { connect } from "../src/index.ts";
 import type { LocalClusterOptions } from "../src/local/cluster-options.ts";

@@ -12,7 +12,7 @@
 //       Random process, network and clock faults (chaos-run.ts).
 
 import { parseArgs, styleText } from "node:util";
-import { formatCount, renderTable } from "../src/base/text-table.ts";
+import { formatCount, renderTable } from "../src/base/text/text-table.ts";
 import { endWithNpmScript } from "../src/local/parent-exit.ts";
 import { deletesWhileAway, expiryThroughFailover } from "./aging.ts";
 import { type ChaosResult, type ChaosRow, FAULT_NAMES, isRowKept, runChaos } from "./chaos-run.ts";

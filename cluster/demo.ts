@@ -3,7 +3,7 @@
 // was lost. `--safety-only` tolerates failed calls, which a busy machine can cause.
 
 import { parseArgs, styleText } from "node:util";
-import { formatCount, renderLabelledValues } from "../src/base/text-table.ts";
+import { formatCount, renderLabelledValues } from "../src/base/text/text-table.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load-generator.ts";
 import { type MovedKeys, movedByJoin } from "../src/benchmarks/traffic/moved-keys.ts";
 import { formatMs, loadReportRows, movedKeysRow } from "../src/benchmarks/traffic/report.ts";

@@ -6,7 +6,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";
-import { Prng } from "../src/base/prng.ts";
+import { Prng } from "../src/base/hashing/prng.ts";
 import { checkRegister, type RegisterOperation } from "./linearizability.ts";
 
 /** The cache methods that this workload calls. The client must use quorum reads and writes. */

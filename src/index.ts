@@ -50,6 +50,6 @@ export type { MemberStatus, NodeStatus } from "./core/status.ts";
 export { createCache } from "./create-cache.ts";
 export { type EmbeddedNode, type NodeCacheOptions, startNode } from "./embedded.ts";
 export type { CreateCacheOptions } from "./hosting/settings.ts";
-export type { TlsOptions } from "./io/link.ts";
+export type { TlsOptions } from "./io/links/link.ts";
 export type { NodeOptions } from "./server/options.ts";
 export type { NodeTls, NodeTlsFiles } from "./server/security/tls.ts";

@@ -79,8 +79,8 @@ describe("The layering rule", () => {
   test.each([
     ["src/base/a.ts", "../core/messages/a.ts"],
     ["src/core/a.ts", "../wire/codec.ts"],
-    ["src/core/ring/a.ts", "../../io/hashes.ts"],
-    ["src/wire/a.ts", "../io/link.ts"],
+    ["src/core/ring/a.ts", "../../io/hashing/hashes.ts"],
+    ["src/wire/a.ts", "../io/links/link.ts"],
     ["src/io/a.ts", "../server/node.ts"],
     ["src/io/a.ts", "../client/cache.ts"],
     ["src/server/a.ts", "../client/cache.ts"],
@@ -110,7 +110,7 @@ describe("The layering rule", () => {
   test.each([
     ["src/core/a.ts", "../base/ids.ts"],
     ["src/wire/a.ts", "../core/messages/a.ts"],
-    ["src/server/a.ts", "../io/link.ts"],
+    ["src/server/a.ts", "../io/links/link.ts"],
     ["src/index.ts", "./server/node.ts"],
     ["src/cli/a.ts", "../local/local-cluster.ts"],
     ["src/cli/commands/a.ts", "../../index.ts"],
@@ -212,7 +212,7 @@ describe("The purity rule", () => {
 
     expect(violationsIn("src/client/b.ts", "Date.now();", core)).toHaveLength(1);
     expect(violationsIn("src/client/shell.ts", "new WeakRef(a);", core)).toEqual([]);
-    expect(violationsIn("src/io/clock.ts", "Date.now();")).toEqual([]);
+    expect(violationsIn("src/io/time/clock.ts", "Date.now();")).toEqual([]);
   });
 
   test.each([
@@ -274,7 +274,7 @@ describe("The rule on timers and clocks", () => {
   test.each([
     "setTimeout(f, 1);",
     "const timer = setInterval(f, 1);",
-    'import { setTimeout } from "../io/real-timers.ts";\nsetImmediate(f);',
+    'import { setTimeout } from "../io/time/real-timers.ts";\nsetImmediate(f);',
     "queueMicrotask(f);",
     'import { setTimeout } from "node:timers";',
     'import { setTimeout as sleep } from "node:timers/promises";',
@@ -287,7 +287,7 @@ describe("The rule on timers and clocks", () => {
   });
 
   test.each([
-    'import { clearTimeout, setTimeout } from "../io/real-timers.ts";\nclearTimeout(setTimeout(f, 1));',
+    'import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";\nclearTimeout(setTimeout(f, 1));',
     "socket.setTimeout(100);",
     "const date = new Date(entry.expiresAt);",
     "const signal = AbortSignal.timeout(100);",

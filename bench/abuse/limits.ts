@@ -13,12 +13,12 @@ import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type NodeProcess, startNodeProcess } from "../../cluster/node-process.ts";
-import { slotOfKey } from "../../src/base/hash.ts";
-import { Histogram } from "../../src/base/histogram.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
+import { Histogram } from "../../src/base/structures/histogram.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { connect, startNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 
 const MIB = 2 ** 20;

@@ -17,7 +17,7 @@
 
 import { parseArgs } from "node:util";
 import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { keepTo } from "../lib/cores.ts";
 import { type Callers, type Phase, type PhaseReport, startCallers } from "./overload/callers.ts";

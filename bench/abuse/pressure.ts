@@ -17,7 +17,7 @@ import { fileURLToPath } from "node:url";
 import { getHeapStatistics } from "node:v8";
 import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { type Cache, connect, startNode } from "../../src/index.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { callAtRate } from "../lib/call-at-rate.ts";
 

@@ -24,9 +24,9 @@ import { type NodeProcess, startNodeProcess } from "../../cluster/node-process.t
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import type { GetRequest } from "../../src/core/messages/requests.ts";
 import { type Cache, connect } from "../../src/index.ts";
-import { clientIdentity } from "../../src/io/link.ts";
-import { DialerHandshake } from "../../src/io/link-handshake.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { clientIdentity } from "../../src/io/links/link.ts";
+import { DialerHandshake } from "../../src/io/links/link-handshake.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { commandFile } from "../../src/local/node-process.ts";
 import { encodeFrame } from "../../src/wire/codec.ts";
 import { median } from "../lib/median.ts";

@@ -14,7 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { type Cache, connect, startNode } from "../../src/index.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { keepTo } from "../lib/cores.ts";
 
 /** How many clients connect at once. This is well below a node's limit on unauthenticated connections. */

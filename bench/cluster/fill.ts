@@ -12,7 +12,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Histogram } from "../../src/base/histogram.ts";
+import { Histogram } from "../../src/base/structures/histogram.ts";
 import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { fetchNodeStatus, httpGet } from "../../src/local/node-http.ts";

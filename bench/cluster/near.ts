@@ -12,7 +12,7 @@
 import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { findRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { type Cache, connect } from "../../src/index.ts";

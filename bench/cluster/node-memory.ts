@@ -12,7 +12,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis6";
-import { Histogram } from "../../src/base/histogram.ts";
+import { Histogram } from "../../src/base/structures/histogram.ts";
 import { keyOf } from "../../src/benchmarks/load/workload.ts";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import {
@@ -21,7 +21,7 @@ import {
   startRingholdNodes,
 } from "../../src/benchmarks/peers/start-servers.ts";
 import { connect } from "../../src/index.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { IS_WAIT_KNOWN } from "../lib/core-wait.ts";
 
 const ENTRIES = Number(process.argv[2] ?? 1_000_000);

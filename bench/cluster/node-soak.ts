@@ -10,11 +10,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Histogram } from "../../src/base/histogram.ts";
+import { Histogram } from "../../src/base/structures/histogram.ts";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { CacheError, connect } from "../../src/index.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { fetchNodeStatus } from "../../src/local/node-http.ts";
 
 const { values: args } = parseArgs({

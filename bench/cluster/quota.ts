@@ -12,7 +12,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { type CpuStatus, throttledShare } from "../../src/core/status.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";

@@ -11,7 +11,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { backgroundPids } from "../lib/background-pids.ts";
 import { median } from "../lib/median.ts";

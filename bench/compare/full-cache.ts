@@ -11,7 +11,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { parsePositive } from "../../src/benchmarks/arguments.ts";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { zipf } from "../../src/benchmarks/traffic/zipf.ts";

@@ -11,7 +11,7 @@ import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { formatCount } from "../../src/base/text-table.ts";
+import { formatCount } from "../../src/base/text/text-table.ts";
 import {
   oneOf,
   parsePositive,

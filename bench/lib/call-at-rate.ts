@@ -1,6 +1,6 @@
 // Makes calls at a fixed rate for some time, and collects their latencies and failures.
 
-import { Histogram } from "../../src/base/histogram.ts";
+import { Histogram } from "../../src/base/structures/histogram.ts";
 import { PacedLoad } from "../../src/benchmarks/traffic/paced-load.ts";
 
 /** The call to make, its rate, and the duration of the load. */

@@ -9,7 +9,7 @@
 import { cpus } from "node:os";
 import { Packr, Unpackr } from "msgpackr";
 import { Bench } from "tinybench";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { GetReply } from "../../src/core/messages/replies.ts";
 import type { GetRequest } from "../../src/core/messages/requests.ts";

@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { WebSocket, WebSocketServer } from "ws";
-import { Histogram } from "../../src/base/histogram.ts";
+import { Histogram } from "../../src/base/structures/histogram.ts";
 import { cpuMicrosOf, ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts";
 
 const ECHOES = ["tcp", "ws"] as const;

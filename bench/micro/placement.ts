@@ -5,11 +5,11 @@
 // machine. Run with `npm run bench -- placement`.
 
 import { type MemberId, SLOT_COUNT } from "../../src/base/ids.ts";
-import { renderTable } from "../../src/base/text-table.ts";
+import { renderTable } from "../../src/base/text/text-table.ts";
 import { type LayoutMember, layoutOf, plannedRingOf } from "../../src/core/ring/layout.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import { movedCopiesShare } from "../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 
 const REPLICAS = 3;
 const COPIES = REPLICAS * SLOT_COUNT;

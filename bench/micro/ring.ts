@@ -12,9 +12,9 @@
 import { execFileSync } from "node:child_process";
 import { cpus } from "node:os";
 import { Bench } from "tinybench";
-import { mix32, slotOfKey } from "../../src/base/hash.ts";
+import { mix32, slotOfKey } from "../../src/base/hashing/hash.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../src/base/ids.ts";
-import { Prng } from "../../src/base/prng.ts";
 import { Ring, type RingMember, ringParameters } from "../../src/core/ring/ring.ts";
 import {
   idealMovedCopiesShare,
@@ -22,7 +22,7 @@ import {
   movedCopiesShare,
   movedShare,
 } from "../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 
 const SEED = 1;
 const BATCH = 10_000;

@@ -10,12 +10,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { SnapshotReader } from "../../src/disk/snapshot-reader.ts";
 import { writeSnapshot } from "../../src/disk/snapshot-writer.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 
 const ENTRIES = Number(process.argv[2] ?? 1_000_000);
 const ROUNDS = 4;

@@ -12,11 +12,11 @@
 
 import { parseArgs } from "node:util";
 import { LRUCache } from "lru-cache";
-import { slotOfKey } from "../../src/base/hash.ts";
-import { Prng } from "../../src/base/prng.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { zipf } from "../../src/benchmarks/traffic/zipf.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 
 const { values: args } = parseArgs({ options: { seed: { type: "string", default: "42" } } });
 const SEED = Number(args.seed);

@@ -23,13 +23,13 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { LRUCache } from "lru-cache";
 import { startNodeProcess } from "../../cluster/node-process.ts";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { connect } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { GcWatch } from "../lib/slow-steps.ts";
 

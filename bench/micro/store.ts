@@ -10,13 +10,13 @@ import { execFileSync } from "node:child_process";
 import { cpus } from "node:os";
 import { LRUCache } from "lru-cache";
 import { Bench } from "tinybench";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import type { Slot } from "../../src/base/ids.ts";
-import { Prng } from "../../src/base/prng.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import type { Store } from "../../src/core/store/store.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 
 const SEED = 1;
 const HELD = 100_000;

@@ -2,7 +2,7 @@
 // is checked against a ledger of the writes. Lost keys and outdated values are counted separately, because a
 // crash may lose a key but must never bring back an old value.
 
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { PacedLoad } from "../../src/benchmarks/traffic/paced-load.ts";
 import { Ledger, ledgerValue } from "../../src/benchmarks/traffic/write-ledger.ts";
 import type { Instance } from "./instance.ts";

@@ -1,7 +1,7 @@
 // The one error class of the public API. Callers match on `code`, never on the message.
 
-import { redact } from "./redact.ts";
 import { shareAcrossCopies } from "./shared-class.ts";
+import { redact } from "./text/redact.ts";
 
 /** Every code a {@link CacheError} can carry. `docs/sdk.md` says when each occurs and what to do. */
 export const ERROR_CODES = [

@@ -1,7 +1,7 @@
 // Argument parsing for the benchmarks that `ringhold bench` runs. Counts, sizes and times take the units of
 // the other commands.
 
-import { parseBytes, parseCount, parseDurationMs } from "../base/units.ts";
+import { parseBytes, parseCount, parseDurationMs } from "../base/text/units.ts";
 
 /** A benchmark's help text, argument parser and entry point. */
 export interface Benchmark<Settings> {

@@ -9,7 +9,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Histogram } from "../base/histogram.ts";
+import { Histogram } from "../base/structures/histogram.ts";
 import { parsePositive, parsePositiveInteger, parseReplicas, parseSize, runBenchmark } from "./arguments.ts";
 import type { Target, TargetSpec } from "./load/client-interface.ts";
 import { openTarget, whyClientUnavailable } from "./load/clients.ts";

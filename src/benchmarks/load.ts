@@ -7,8 +7,8 @@
 // Run with `npm run bench -- load --help`, or `ringhold bench load`.
 
 import { parseArgs } from "node:util";
-import { parseJoinUrl } from "../base/cluster-url.ts";
-import { redact } from "../base/redact.ts";
+import { parseJoinUrl } from "../base/connection/cluster-url.ts";
+import { redact } from "../base/text/redact.ts";
 import {
   oneOf,
   parsePositive,

@@ -2,13 +2,13 @@
 // from them.
 
 import type { Command } from "commander";
-import { DEFAULT_PORT } from "../base/address.ts";
-import type { ClusterUrl } from "../base/cluster-url.ts";
-import { redactFileName } from "../base/redact.ts";
+import { DEFAULT_PORT } from "../base/connection/address.ts";
+import type { ClusterUrl } from "../base/connection/cluster-url.ts";
+import { redactFileName } from "../base/text/redact.ts";
 import type { ClientDriver } from "../client/client-driver.ts";
 import type { Cache } from "../index.ts";
-import { isPem, pemText } from "../io/pem.ts";
-import { readText } from "../io/text-file.ts";
+import { readText } from "../io/os/text-file.ts";
+import { isPem, pemText } from "../io/security/pem.ts";
 import type { NodeCommandOptions } from "../local/admin-command.ts";
 import type { NodeHttpOptions } from "../local/node-http.ts";
 import { NO_SECRET, secretLines, secretsInVariable } from "../server/security/secret.ts";

@@ -2,7 +2,7 @@
 // 4 if the cluster is unavailable, and with 3 for any other health except SAFE, such as DEGRADED. An error is
 // one line on stderr.
 
-import { adviceForCommand } from "../base/connection-error-advice.ts";
+import { adviceForCommand } from "../base/connection/connection-error-advice.ts";
 import { CacheError } from "../base/errors.ts";
 
 /** Exit codes; scripts rely on them. */

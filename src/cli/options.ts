@@ -3,9 +3,14 @@
 // received.
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { formatAddress, parseAddress } from "../base/address.ts";
-import { type ClusterUrl, parseClusterUrl, parseJoinUrl, type UrlProblem } from "../base/cluster-url.ts";
-import { parseBytes, parseCount, parseDurationSetting } from "../base/units.ts";
+import { formatAddress, parseAddress } from "../base/connection/address.ts";
+import {
+  type ClusterUrl,
+  parseClusterUrl,
+  parseJoinUrl,
+  type UrlProblem,
+} from "../base/connection/cluster-url.ts";
+import { parseBytes, parseCount, parseDurationSetting } from "../base/text/units.ts";
 import { isFlagSet } from "./env-flags.ts";
 import { UsageError } from "./errors.ts";
 import { printNote } from "./output/output.ts";

@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command, CommanderError } from "commander";
-import { redact } from "../base/redact.ts";
+import { redact } from "../base/text/redact.ts";
 import { packageFolder } from "../local/package-folder.ts";
 import { benchCommand } from "./commands/bench.ts";
 import { clusterCommand } from "./commands/cluster.ts";

@@ -8,9 +8,9 @@
 //         --> view        the cluster topology, as the nodes push it
 
 import type { CacheError } from "../base/errors.ts";
-import { type Hashes, slotOfKey } from "../base/hash.ts";
+import { type Hashes, slotOfKey } from "../base/hashing/hash.ts";
+import type { Prng } from "../base/hashing/prng.ts";
 import { compareIds } from "../base/ids.ts";
-import type { Prng } from "../base/prng.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { Machine, Now } from "../core/state-machine.ts";

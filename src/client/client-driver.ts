@@ -3,16 +3,16 @@
 // core, batch reads, deliver results and make the first connection.
 
 import { randomInt } from "node:crypto";
-import type { Grants } from "../base/acl-grants.ts";
+import type { Grants } from "../base/connection/acl-grants.ts";
 import type { CacheError } from "../base/errors.ts";
-import type { Hashes } from "../base/hash.ts";
-import { Prng } from "../base/prng.ts";
+import type { Hashes } from "../base/hashing/hash.ts";
+import { Prng } from "../base/hashing/prng.ts";
 import type { GetReply } from "../core/messages/replies.ts";
 import type { Now } from "../core/state-machine.ts";
-import { allowManyListeners } from "../io/abort-signals.ts";
-import { fastMonotonicMs, readNow, wallMs } from "../io/clock.ts";
-import { dialLink } from "../io/link-dial.ts";
-import { TickScheduler } from "../io/tick-scheduler.ts";
+import { dialLink } from "../io/links/link-dial.ts";
+import { allowManyListeners } from "../io/time/abort-signals.ts";
+import { fastMonotonicMs, readNow, wallMs } from "../io/time/clock.ts";
+import { TickScheduler } from "../io/time/tick-scheduler.ts";
 import { InFlightWork } from "./api/in-flight-work.ts";
 import type { IncrementRequest } from "./api/increment-coalescer.ts";
 import { NEAR_DEFAULTS, type ResolvedClientOptions } from "./api/options.ts";

@@ -3,7 +3,7 @@
 
 import { invalidOption } from "../base/errors.ts";
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
-import { interned } from "../base/string-interning.ts";
+import { interned } from "../base/text/string-interning.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messages/values.ts";
 import { REPLICA_TIMEOUT_MS } from "./shared/failover-timing.ts";
 

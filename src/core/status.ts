@@ -2,7 +2,7 @@
 // the results of the health checks /readyz and /safez.
 
 import { type MemberId, type RingId, SLOT_COUNT } from "../base/ids.ts";
-import { countOf } from "../base/text-table.ts";
+import { countOf } from "../base/text/text-table.ts";
 import { copyPathCounts, type PathCounts } from "./cluster/path-counts.ts";
 import type { SlotStates } from "./cluster/slot-states.ts";
 import type { LargeCollection } from "./collections/large-collections.ts";

@@ -1,7 +1,7 @@
 // Cluster-wide totals for the dashboard: the number of keys, and how fully they are replicated. Pure.
 
 import { SLOT_COUNT } from "../base/ids.ts";
-import { countOf } from "../base/text-table.ts";
+import { countOf } from "../base/text/text-table.ts";
 import type { ClusterReport, PrefixShare } from "./node-and-cluster-reports.ts";
 
 /**

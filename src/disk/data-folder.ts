@@ -6,7 +6,7 @@ import { constants } from "node:fs";
 import { access, type FileHandle, mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { CacheError } from "../base/errors.ts";
-import { openDurable } from "../io/durable-file.ts";
+import { openDurable } from "../io/os/durable-file.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
 import { FolderLock, FolderTaken } from "./folder-lock.ts";
 import { DamagedSnapshot, NewerFormat } from "./snapshot-format.ts";

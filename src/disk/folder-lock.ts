@@ -10,9 +10,9 @@ import { readlinkSync } from "node:fs";
 import { link, readFile, rename, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { wallMs } from "../io/clock.ts";
-import { identifyProcessAsync, processStateAsync } from "../io/os-process.ts";
-import { clearInterval, setInterval, sleep } from "../io/real-timers.ts";
+import { identifyProcessAsync, processStateAsync } from "../io/os/os-process.ts";
+import { wallMs } from "../io/time/clock.ts";
+import { clearInterval, setInterval, sleep } from "../io/time/real-timers.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
 
 const FILE = "ringhold.lock";

@@ -1,7 +1,7 @@
 // The error for a `memory` option that is too small for entries that already exist and may not be evicted.
 
 import { CacheError } from "../base/errors.ts";
-import { formatBytes } from "../base/units.ts";
+import { formatBytes } from "../base/text/units.ts";
 import { PINNED_SHARE_MAX, type Store } from "../core/store/store.ts";
 
 /** A store of another size splits large values differently, which takes slightly more or less memory. */

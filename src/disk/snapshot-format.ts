@@ -17,8 +17,8 @@
 // Numbers are little-endian. Checksums are xxHash32. JSON fields and frame kinds may be added: readers skip
 // those they do not know. A change that must not be skipped needs a new format number.
 
+import { xxh32 } from "../base/hashing/xxh32.ts";
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { xxh32 } from "../base/xxh32.ts";
 import type { Entry, ValueFormat } from "../core/messages/values.ts";
 import { copyKey, copyValue, PackedEntry } from "../core/store/packed-entry.ts";
 

@@ -6,7 +6,7 @@
 import { open } from "node:fs/promises";
 import type { InvalidationRules } from "../core/store/invalidation-table.ts";
 import type { Store } from "../core/store/store.ts";
-import { readNow } from "../io/clock.ts";
+import { readNow } from "../io/time/clock.ts";
 import type { MemoryShortage } from "./memory-shortage.ts";
 import {
   checkFormat,

@@ -3,7 +3,7 @@
 // because the sender still has the entries.
 
 import type { Store } from "../core/store/store.ts";
-import { readNow } from "../io/clock.ts";
+import { readNow } from "../io/time/clock.ts";
 import type { MemoryShortage } from "./memory-shortage.ts";
 import {
   checkFormat,

@@ -4,8 +4,8 @@
 // the other is written.
 
 import type { Store } from "../core/store/store.ts";
-import { monotonicMs } from "../io/clock.ts";
-import { nextTurn, sleep } from "../io/real-timers.ts";
+import { monotonicMs } from "../io/time/clock.ts";
+import { nextTurn, sleep } from "../io/time/real-timers.ts";
 import { FRAME, FrameBuffer, preamble } from "./snapshot-format.ts";
 import type { SnapshotHead } from "./snapshot-metadata.ts";
 import { StoreEncoder } from "./store-encoder.ts";

@@ -7,7 +7,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { StopKind } from "../core/shared/warm-start.ts";
-import { openDurable } from "../io/durable-file.ts";
+import { openDurable } from "../io/os/durable-file.ts";
 import { snapshotNames, syncFolder } from "./data-folder.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
 

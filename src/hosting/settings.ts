@@ -2,9 +2,9 @@
 // `ringhold` command also reads. An option wins over a variable, and an empty variable counts as unset.
 
 import { CacheError, invalidOption } from "../base/errors.ts";
-import { parseDurationSetting } from "../base/units.ts";
+import { parseDurationSetting } from "../base/text/units.ts";
 import type { CacheOptions } from "../client/api/options.ts";
-import type { TlsOptions } from "../io/link.ts";
+import type { TlsOptions } from "../io/links/link.ts";
 import type { NodeOptions } from "../server/options.ts";
 import { NO_SECRET, readTextFile, secretLines, secretsInVariable } from "../server/security/secret.ts";
 

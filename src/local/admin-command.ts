@@ -5,9 +5,9 @@
 import { RECOVERY, SNAPSHOTS } from "../core/messages/capabilities.ts";
 import type { CommandReply, Failure } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
-import { clientIdentity, type TlsOptions } from "../io/link.ts";
-import { dialLink } from "../io/link-dial.ts";
-import { clearTimeout, setTimeout } from "../io/real-timers.ts";
+import { clientIdentity, type TlsOptions } from "../io/links/link.ts";
+import { dialLink } from "../io/links/link-dial.ts";
+import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
 
 /**
  * An admin command for a node. For `evict`, `member` names the node to remove. For `leave`, it names the node

@@ -1,7 +1,7 @@
 // Polls the nodes of a local cluster over HTTP, and waits until they are ready, in sync, or seen to be dead.
 
 import type { NodeStatus } from "../core/status.ts";
-import { monotonicMs } from "../io/clock.ts";
+import { monotonicMs } from "../io/time/clock.ts";
 import type { LocalNetwork } from "./cluster-options.ts";
 import type { ClusterRecord, LocalNode } from "./cluster-record.ts";
 import { namesMissingNodes, needsOtherNodes, notReadyReason, unsafeReason } from "./node-health.ts";

@@ -1,7 +1,7 @@
 // Allocates ports for the nodes of a local cluster and for their Redis servers: consecutive from a base port,
 // or any free ports. A new node avoids all ports of other nodes, including Redis ports and stopped nodes.
 
-import { PORT_MAX } from "../base/address.ts";
+import { PORT_MAX } from "../base/connection/address.ts";
 import { findFreePorts, isPortFree } from "./free-port.ts";
 import { type ClusterState, LocalClusterError, type NodeEntry } from "./state-directory.ts";
 

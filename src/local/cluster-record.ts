@@ -2,8 +2,8 @@
 // command in another terminal can kill or add a node. Each access checks the cluster's id, and so never acts
 // on a later cluster in the same directory.
 
-import type { ProcessState } from "../io/process-info.ts";
-import { readText } from "../io/text-file.ts";
+import type { ProcessState } from "../io/os/process-info.ts";
+import { readText } from "../io/os/text-file.ts";
 import { secretLines, secretsInVariable } from "../server/security/secret.ts";
 import type { NodeHttpOptions } from "./node-http.ts";
 import { type ProcessTable, SYSTEM_PROCESSES } from "./process-table.ts";

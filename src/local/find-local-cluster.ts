@@ -2,7 +2,7 @@
 // it is unreadable, belongs to another user, or has no running node.
 
 import { statSync } from "node:fs";
-import { processState } from "../io/os-process.ts";
+import { processState } from "../io/os/os-process.ts";
 import { addressOf, STATE_DIRECTORY, StateDirectory } from "./state-directory.ts";
 
 export interface LocalServer {

@@ -7,7 +7,7 @@
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import type { NodeStatus } from "../core/status.ts";
-import { identifyProcess, processState } from "../io/os-process.ts";
+import { identifyProcess, processState } from "../io/os/os-process.ts";
 import { sendCommand } from "./admin-command.ts";
 import { planNodes, reserveNode } from "./cluster-layout.ts";
 import { ClusterMonitor, type JoinOptions } from "./cluster-monitor.ts";

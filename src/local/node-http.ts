@@ -3,9 +3,9 @@
 
 import { validateHeaderValue } from "node:http";
 import type { NodeStatus } from "../core/status.ts";
-import { CONNECTION_LIMITS } from "../io/connection-limits.ts";
-import { type ResponseHead, sendGet } from "../io/raw-http.ts";
-import { clearTimeout, setTimeout } from "../io/real-timers.ts";
+import { CONNECTION_LIMITS } from "../io/flow-control/connection-limits.ts";
+import { type ResponseHead, sendGet } from "../io/network/raw-http.ts";
+import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
 
 export interface NodeHttpOptions {
   /** Timeout for the whole request, including the response body. @default 1000 */

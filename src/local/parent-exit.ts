@@ -1,7 +1,7 @@
 // Notices the exit of this process's parent. npm and npx run a command in a shell, and a signal to them ends
 // only that shell. On Windows the parent's PID never changes, so nothing is noticed.
 
-import { clearInterval, setInterval } from "../io/real-timers.ts";
+import { clearInterval, setInterval } from "../io/time/real-timers.ts";
 
 const POLL_MS = 250;
 

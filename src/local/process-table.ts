@@ -1,8 +1,8 @@
 // How a local cluster learns the state of its node processes, and signals them.
 
 import type { ChildProcess } from "node:child_process";
-import { identifyProcess, type ProcessIdentity, processState, sendSignal } from "../io/os-process.ts";
-import type { ProcessState } from "../io/process-info.ts";
+import { identifyProcess, type ProcessIdentity, processState, sendSignal } from "../io/os/os-process.ts";
+import type { ProcessState } from "../io/os/process-info.ts";
 
 /** Whether the system has SIGSTOP and SIGCONT. */
 export const CAN_PAUSE: boolean = process.platform !== "win32";

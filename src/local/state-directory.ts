@@ -4,8 +4,8 @@
 
 import { existsSync, mkdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { ProcessIdentity } from "../io/os-process.ts";
-import { readText } from "../io/text-file.ts";
+import type { ProcessIdentity } from "../io/os/os-process.ts";
+import { readText } from "../io/os/text-file.ts";
 import { type ProcessTable, SYSTEM_PROCESSES } from "./process-table.ts";
 import { renameFile } from "./rename-file.ts";
 

@@ -1,7 +1,7 @@
 // Stops node processes together, and kills those that exceed the time limit of their shutdown.
 
-import { parseDurationSetting } from "../base/units.ts";
-import type { ProcessIdentity } from "../io/os-process.ts";
+import { parseDurationSetting } from "../base/text/units.ts";
+import type { ProcessIdentity } from "../io/os/os-process.ts";
 import { resolveNodeOptions } from "../server/options.ts";
 import { CAN_PAUSE, type ProcessTable } from "./process-table.ts";
 import { requestStop } from "./stop-request.ts";

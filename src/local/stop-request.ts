@@ -3,7 +3,7 @@
 // as with a signal. A command on the node's port would let any client of an open cluster end the process.
 
 import { connect, createServer } from "node:net";
-import { ignoreError } from "../io/ignore-socket-error.ts";
+import { ignoreError } from "../io/network/ignore-socket-error.ts";
 
 /** On Windows, calls `stop` for each request until this process exits. Does not keep the process alive. */
 export function onStopRequest(stop: () => void): void {

@@ -1,7 +1,7 @@
 // Polls a condition until it holds or a deadline passes.
 
-import { monotonicMs } from "../io/clock.ts";
-import { sleep } from "../io/real-timers.ts";
+import { monotonicMs } from "../io/time/clock.ts";
+import { sleep } from "../io/time/real-timers.ts";
 
 export interface WaitOptions {
   /** What is awaited, such as "node-3 to be ready". The timeout error quotes this text. */

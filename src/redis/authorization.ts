@@ -6,8 +6,14 @@
 // unlisted command without keys (PING, MULTI, HELLO, ...) is open to every authenticated user, so a new
 // command that affects other connections or all keys must be listed.
 
-import { type CommandClass, type Grants, mayUse, mayUseAllKeys, mayUseKey } from "../base/acl-grants.ts";
-import type { Access } from "../io/link.ts";
+import {
+  type CommandClass,
+  type Grants,
+  mayUse,
+  mayUseAllKeys,
+  mayUseKey,
+} from "../base/connection/acl-grants.ts";
+import type { Access } from "../io/links/link.ts";
 import { isNotificationChannel } from "./notification-channels.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
 import { globPrefix } from "./protocol/glob.ts";

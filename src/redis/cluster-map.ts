@@ -4,7 +4,7 @@
 // It is recomputed whenever slot ownership changes.
 
 import { createHash } from "node:crypto";
-import { type Address, parseAddress } from "../base/address.ts";
+import { type Address, parseAddress } from "../base/connection/address.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import type { Ring } from "../core/ring/ring.ts";

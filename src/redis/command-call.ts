@@ -3,8 +3,8 @@
 
 import type { Failure, GetReply } from "../core/messages/replies.ts";
 import type { Change } from "../core/messages/values.ts";
-import { fastMonotonicMs } from "../io/clock.ts";
-import { setImmediate } from "../io/real-timers.ts";
+import { fastMonotonicMs } from "../io/time/clock.ts";
+import { setImmediate } from "../io/time/real-timers.ts";
 import { ReadWindow } from "./concurrency-window.ts";
 import type { Answer, Keyspace, Waiter, Wanted } from "./keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";

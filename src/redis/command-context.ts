@@ -2,7 +2,7 @@
 
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
-import type { Access } from "../io/link.ts";
+import type { Access } from "../io/links/link.ts";
 import type { EditQueue } from "./atomic/edit-queue.ts";
 import type { Tracker } from "./caching/tracking.ts";
 import type { ClusterMap } from "./cluster-map.ts";

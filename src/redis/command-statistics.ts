@@ -1,7 +1,7 @@
 // Per-command counters for INFO commandstats, and the log of slow commands for SLOWLOG. A command's time
 // runs from its start to its result, so it includes waiting for other nodes.
 
-import { type Grants, mayUseAllKeys, mayUseKey, PREFIX_BYTES_MAX } from "../base/acl-grants.ts";
+import { type Grants, mayUseAllKeys, mayUseKey, PREFIX_BYTES_MAX } from "../base/connection/acl-grants.ts";
 import type { Call } from "./command-call.ts";
 import { type CommandSpec, keyIndexes } from "./protocol/command-table.ts";
 import { ErrorReply, RawReply, type Reply } from "./protocol/reply.ts";

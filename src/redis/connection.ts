@@ -14,11 +14,11 @@
 //    Otherwise each would wait for its own deadline in turn, and could overtake the failed one.
 
 import type { Socket } from "node:net";
-import { fastMonotonicMs } from "../io/clock.ts";
-import { ignoreError } from "../io/ignore-socket-error.ts";
-import { type Access, OPEN_ACCESS } from "../io/link.ts";
-import type { ReadBarrier } from "../io/read-barrier.ts";
-import { clearTimeout, nextTurn, setTimeout } from "../io/real-timers.ts";
+import type { ReadBarrier } from "../io/flow-control/read-barrier.ts";
+import { type Access, OPEN_ACCESS } from "../io/links/link.ts";
+import { ignoreError } from "../io/network/ignore-socket-error.ts";
+import { fastMonotonicMs } from "../io/time/clock.ts";
+import { clearTimeout, nextTurn, setTimeout } from "../io/time/real-timers.ts";
 import { checkAccess } from "./authorization.ts";
 import { Call, type CallListener } from "./command-call.ts";
 import type { Context, Handler, Services } from "./command-context.ts";

@@ -5,7 +5,7 @@
 // subscribes to such a channel. If changes may have been missed, it publishes a message on
 // `__ringhold__:gap`, because Redis has no notification for that case.
 
-import { mayUseKey } from "../base/acl-grants.ts";
+import { mayUseKey } from "../base/connection/acl-grants.ts";
 import type { MemberId } from "../base/ids.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import {
@@ -16,7 +16,13 @@ import {
 } from "../core/feeds/cluster-subscription.ts";
 import { EVENTS } from "../core/messages/capabilities.ts";
 import type { FeedItem, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
-import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from "../io/real-timers.ts";
+import {
+  clearInterval,
+  clearTimeout,
+  queueMicrotask,
+  setInterval,
+  setTimeout,
+} from "../io/time/real-timers.ts";
 import { notificationOf } from "./key-change-to-notification.ts";
 import { GAP_CHANNEL, NotificationFlags } from "./notification-channels.ts";
 import { CommandError } from "./protocol/errors.ts";

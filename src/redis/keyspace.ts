@@ -9,12 +9,12 @@
 // 2. Every operation gets exactly one answer, at the latest `SWEEP_MS` after its deadline.
 // 3. A failure says `applied: "no"` only when no attempt can have written.
 // 4. `get` and `write` take keys with their database prefix, and shorten long keys
-//    (`base/redis-key-encoding.ts`).
+//    (`base/keys/redis-key-encoding.ts`).
 // 5. Before the first write to a database other than 0, all nodes are told that such databases are in use.
 
-import { IdTable } from "../base/id-table.ts";
 import type { MemberId } from "../base/ids.ts";
-import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/redis-key-encoding.ts";
+import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/keys/redis-key-encoding.ts";
+import { IdTable } from "../base/structures/id-table.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { DATABASES } from "../core/messages/capabilities.ts";
 import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
@@ -35,8 +35,8 @@ import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-table.ts";
 import { HEAD } from "../core/store/value-head.ts";
 import { PREPARE_MS_MAX } from "../core/transactions/commit-coordinator.ts";
-import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";
-import { clearTimeout, setTimeout } from "../io/real-timers.ts";
+import { isLongKey, storedChangeOf, storedKeyOf } from "../io/hashing/long-redis-keys.ts";
+import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
 import type { CollectionDrafts } from "./atomic/collection-drafts.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
 import { localFailure } from "./protocol/errors.ts";

@@ -1,7 +1,7 @@
 // The figures of INFO keyspace, for the keys that this node stores.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { databaseOf } from "../base/redis-key-encoding.ts";
+import { databaseOf } from "../base/keys/redis-key-encoding.ts";
 import { isPrepared, isRecordKey } from "../core/store/entry.ts";
 import type { Store } from "../core/store/store.ts";
 

@@ -8,7 +8,7 @@
 import type { MemberId } from "../base/ids.ts";
 import { LISTENED_MAX } from "../core/messages/limits.ts";
 import type { ListenedTo, Listeners, Listening, ShardListeners } from "../core/messages/redis-server.ts";
-import { clearTimeout, setTimeout } from "../io/real-timers.ts";
+import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
 import { CommandError } from "./protocol/errors.ts";
 import { globOf } from "./protocol/glob.ts";
 import { channelBytes, channelText, type PubSub } from "./pub-sub.ts";

@@ -15,8 +15,8 @@ import {
   type SecureContextOptions,
   type Server as TlsServer,
 } from "node:tls";
-import { type Address, formatAddress } from "../base/address.ts";
-import { type Hashes, slotOfKey } from "../base/hash.ts";
+import { type Address, formatAddress } from "../base/connection/address.ts";
+import { type Hashes, slotOfKey } from "../base/hashing/hash.ts";
 import type { MemberId } from "../base/ids.ts";
 import { type ClusterView, majorityOf, reachableNodes } from "../core/cluster/cluster-view.ts";
 import type { BoundedTable } from "../core/events.ts";
@@ -28,11 +28,11 @@ import type { PollRequest } from "../core/messages/subscriptions.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
 import type { Input } from "../core/state-machine.ts";
 import type { NodeStatus } from "../core/status.ts";
-import { CONNECTION_LIMITS } from "../io/connection-limits.ts";
-import { ignoreError } from "../io/ignore-socket-error.ts";
-import type { Access } from "../io/link.ts";
-import { storedKeyOf } from "../io/long-redis-keys.ts";
-import { clearTimeout, setImmediate, setTimeout } from "../io/real-timers.ts";
+import { CONNECTION_LIMITS } from "../io/flow-control/connection-limits.ts";
+import { storedKeyOf } from "../io/hashing/long-redis-keys.ts";
+import type { Access } from "../io/links/link.ts";
+import { ignoreError } from "../io/network/ignore-socket-error.ts";
+import { clearTimeout, setImmediate, setTimeout } from "../io/time/real-timers.ts";
 import { EditQueue } from "./atomic/edit-queue.ts";
 import { SlotWatch } from "./caching/slot-subscriptions.ts";
 import { Tracker } from "./caching/tracking.ts";

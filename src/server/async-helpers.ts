@@ -1,7 +1,7 @@
 // Async helpers for the node lifecycle: deferred promises, timeouts, and polling for a condition.
 
-import { readNow } from "../io/clock.ts";
-import { clearTimeout, setTimeout, sleep } from "../io/real-timers.ts";
+import { readNow } from "../io/time/clock.ts";
+import { clearTimeout, setTimeout, sleep } from "../io/time/real-timers.ts";
 
 /** How often `until` checks its condition. Only shutdown calls `until`, so the cost is negligible. */
 const POLL_MS = 5;

@@ -1,8 +1,8 @@
 // Builds a node's core (its I/O-free state machine) and its store from the node's options.
 
 import { randomBytes } from "node:crypto";
-import type { Hashes } from "../base/hash.ts";
-import { Prng } from "../base/prng.ts";
+import type { Hashes } from "../base/hashing/hash.ts";
+import { Prng } from "../base/hashing/prng.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import type { BoundedTable } from "../core/events.ts";
 import { NodeCore } from "../core/node-core.ts";
@@ -13,7 +13,7 @@ import type { NodeStatus } from "../core/status.ts";
 import { ChangeLog } from "../core/store/change-log.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { type Store, type StoreWatch, watchBoth } from "../core/store/store.ts";
-import { readNow } from "../io/clock.ts";
+import { readNow } from "../io/time/clock.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import { type ResolvedNodeOptions, storeOptionsOf } from "./options.ts";
 import { entryAllocator } from "./resources/entry-allocator.ts";

@@ -6,7 +6,7 @@
 import type { GetReply } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
 import { getReplyOf, NOT_ALONE } from "../core/read/reads.ts";
-import { setImmediate } from "../io/real-timers.ts";
+import { setImmediate } from "../io/time/real-timers.ts";
 import type { NodeMachine } from "./core-factory.ts";
 import type { RequestMetrics } from "./observability/request-metrics.ts";
 import type { Driver } from "./state-machine-driver.ts";

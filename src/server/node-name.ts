@@ -3,7 +3,7 @@
 // the cluster had removed the old member.
 
 import { createHash, randomBytes } from "node:crypto";
-import { type Address, formatAddress } from "../base/address.ts";
+import { type Address, formatAddress } from "../base/connection/address.ts";
 import { isMemberId, type MemberId } from "../base/ids.ts";
 import { advertisedAddress } from "./links/listen.ts";
 

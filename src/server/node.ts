@@ -11,13 +11,13 @@
 
 import type { Server } from "node:http";
 import type { Server as NetServer } from "node:net";
-import { type Address, formatAddress } from "../base/address.ts";
+import { type Address, formatAddress } from "../base/connection/address.ts";
 import { CacheError } from "../base/errors.ts";
-import { formatDuration } from "../base/units.ts";
+import { formatDuration } from "../base/text/units.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { NodeStatus } from "../core/status.ts";
-import { loadHashes } from "../io/hashes.ts";
+import { loadHashes } from "../io/hashing/hashes.ts";
 import { deferred, until, withTimeout } from "./async-helpers.ts";
 import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";

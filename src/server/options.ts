@@ -10,13 +10,13 @@ import {
   isLoopbackHost,
   parseAddress,
   SEEDS_MAX,
-} from "../base/address.ts";
-import { parseJoinUrl } from "../base/cluster-url.ts";
-import { nearestName } from "../base/did-you-mean.ts";
+} from "../base/connection/address.ts";
+import { parseJoinUrl } from "../base/connection/cluster-url.ts";
 import { CacheError, invalidOption } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
-import { shortenName } from "../base/shorten-name.ts";
-import { parseBytes, parseDurationMs } from "../base/units.ts";
+import { nearestName } from "../base/text/did-you-mean.ts";
+import { shortenName } from "../base/text/shorten-name.ts";
+import { parseBytes, parseDurationMs } from "../base/text/units.ts";
 import type { NodeEvent } from "../core/events.ts";
 import { isSingleName } from "../core/membership/bootstrap-election.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
@@ -30,7 +30,7 @@ import {
 } from "../core/options.ts";
 import type { SegmentStoreOptions } from "../core/store/segment-store.ts";
 import { EVICTION_POLICIES, type EvictionPolicy } from "../core/store/store.ts";
-import { isPem } from "../io/pem.ts";
+import { isPem } from "../io/security/pem.ts";
 import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";
 import { resolveSecret, type Secret } from "./security/secret.ts";
 import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.ts";

@@ -2,14 +2,14 @@
 // node without the `redis` option never loads the server's code.
 
 import type { Server } from "node:net";
-import type { Address } from "../base/address.ts";
+import type { Address } from "../base/connection/address.ts";
 import { replyWithoutMetadata } from "../core/compatibility/message-downgrade.ts";
 import type { Entry, ReadMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Now } from "../core/state-machine.ts";
 import type { Store } from "../core/store/store.ts";
-import { readNow } from "../io/clock.ts";
-import { queueMicrotask } from "../io/real-timers.ts";
+import { readNow } from "../io/time/clock.ts";
+import { queueMicrotask } from "../io/time/real-timers.ts";
 import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "../redis/redis-server.ts";
 import type { NodeMachine } from "./core-factory.ts";
 import type { ResolvedNodeOptions } from "./options.ts";

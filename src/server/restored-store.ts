@@ -1,6 +1,6 @@
 // A store that is filled before its node starts: from a snapshot in the data folder, or by an earlier node.
 
-import type { Hashes } from "../base/hash.ts";
+import type { Hashes } from "../base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
 import type { StopKind, WarmStart } from "../core/shared/warm-start.ts";
@@ -11,8 +11,8 @@ import { asLoaded } from "../core/transactions/commit-participant.ts";
 import { memoryShortageError } from "../disk/memory-shortage.ts";
 import type { SnapshotHead } from "../disk/snapshot-metadata.ts";
 import type { SnapshotReader } from "../disk/snapshot-reader.ts";
-import { monotonicMs, wallMs } from "../io/clock.ts";
-import { nextTurn } from "../io/real-timers.ts";
+import { monotonicMs, wallMs } from "../io/time/clock.ts";
+import { nextTurn } from "../io/time/real-timers.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import { storeOptionsOf } from "./options.ts";

@@ -10,7 +10,7 @@
 // message invalidates everything.
 
 import type { MemberId, Slot } from "../base/ids.ts";
-import { SlotSet } from "../base/slot-set.ts";
+import { SlotSet } from "../base/structures/slot-set.ts";
 import { CHANGED_KEYS_MAX } from "../core/messages/limits.ts";
 import type {
   ChangedKey,
@@ -23,7 +23,7 @@ import { NO_CLIENT } from "../core/messages/special-values.ts";
 import type { Entry } from "../core/messages/values.ts";
 import { isRecordKey } from "../core/store/entry.ts";
 import type { StoreWatch } from "../core/store/store.ts";
-import { queueMicrotask } from "../io/real-timers.ts";
+import { queueMicrotask } from "../io/time/real-timers.ts";
 
 /** Maximum changed keys in one notification. With more, it tells subscribers to invalidate all keys. */
 const CHANGES_MAX = 10_000;

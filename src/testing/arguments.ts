@@ -2,7 +2,7 @@
 
 import { inspect } from "node:util";
 import { CacheError } from "../base/errors.ts";
-import { parseDurationMs } from "../base/units.ts";
+import { parseDurationMs } from "../base/text/units.ts";
 import type { IsolatedFrom } from "./network-faults.ts";
 
 export function checkedSignal(signal: string): "SIGKILL" | "SIGTERM" {

@@ -2,8 +2,8 @@
 // Nor does it need to: it is the nodes' parent, which is told of each exit, and only it pauses them.
 
 import type { ChildProcess } from "node:child_process";
-import { type ProcessIdentity, sendSignal } from "../io/os-process.ts";
-import type { ProcessState } from "../io/process-info.ts";
+import { type ProcessIdentity, sendSignal } from "../io/os/os-process.ts";
+import type { ProcessState } from "../io/os/process-info.ts";
 import type { ProcessTable } from "../local/process-table.ts";
 
 /** Tracks child processes by their exit events. */

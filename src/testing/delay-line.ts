@@ -3,8 +3,8 @@
 // sent arrives when the partition heals.
 
 import type { Socket } from "node:net";
-import { monotonicMs } from "../io/clock.ts";
-import { clearTimeout, setTimeout } from "../io/real-timers.ts";
+import { monotonicMs } from "../io/time/clock.ts";
+import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
 
 /** With this much held, the line stops reading, as a full TCP window would. */
 const HELD_BYTES_MAX = 4 * 1024 * 1024;

@@ -33,7 +33,7 @@ function firstPayload(opening: Buffer): Buffer | undefined {
   if (end === -1 || frame.length < 4) return undefined;
   const short = frame.readUInt8(1) & 0x7f;
   const [headerSize, size] = short === EXTENDED_LENGTH ? [4, frame.readUInt16BE(2)] : [2, short];
-  // Nodes use a mask of zeros (io/link-dial.ts).
+  // Nodes use a mask of zeros (io/links/link-dial.ts).
   const payload = frame.subarray(headerSize + MASK_BYTES);
   return payload.length < size ? undefined : payload.subarray(0, size);
 }

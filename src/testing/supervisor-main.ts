@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CacheError } from "../base/errors.ts";
-import { sleep } from "../io/real-timers.ts";
+import { sleep } from "../io/time/real-timers.ts";
 import { StateDirectory } from "../local/state-directory.ts";
 import { ChildProcesses } from "./child-processes.ts";
 import type { ClusterPlan } from "./options.ts";

@@ -3,7 +3,7 @@
 // a column fills a scratch array, which the next run overwrites.
 
 import type { RingId } from "../base/ids.ts";
-import { interned } from "../base/string-interning.ts";
+import { interned } from "../base/text/string-interning.ts";
 import type { Entry, ValueFormat } from "../core/messages/values.ts";
 import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./column-packing.ts";
 import { type Constant, check } from "./field-codecs.ts";

@@ -8,7 +8,7 @@
 // 3. `pack` never yields `undefined`: msgpackr would encode it as an extension type, which receivers reject.
 
 import { isMemberId, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { interned } from "../base/string-interning.ts";
+import { interned } from "../base/text/string-interning.ts";
 import { KEY_BYTES_MAX } from "./limits.ts";
 
 /** Upper bounds of the bytes and msgpack items that a value adds to a frame. */

@@ -18,7 +18,7 @@
 //
 // The layout of a hello never changes, so that any two versions can at least report a mismatch. Items that a
 // later version appends are ignored, as in all messages. This file has the encoding and the compatibility
-// rules; `io/link-handshake.ts` has the state machines.
+// rules; `io/links/link-handshake.ts` has the state machines.
 
 import {
   COMMAND_CLASSES,
@@ -26,7 +26,7 @@ import {
   type Grants,
   PREFIX_BYTES_MAX,
   PREFIXES_MAX,
-} from "../base/acl-grants.ts";
+} from "../base/connection/acl-grants.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
 import { capabilityOfChange } from "../core/compatibility/write-requirements.ts";
@@ -205,7 +205,7 @@ export function capabilityFor(message: Message): string | undefined {
 /** The length of a handshake nonce: that of a SHA-256 hash, so that nonces never repeat. */
 export const NONCE_BYTES = 32;
 
-/** How one side identifies itself. `LocalIdentity` in `io/link.ts` documents the fields. */
+/** How one side identifies itself. `LocalIdentity` in `io/links/link.ts` documents the fields. */
 export interface Identity {
   readonly role: "client" | "node";
   readonly clusterName: string;

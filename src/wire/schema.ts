@@ -10,7 +10,7 @@
 // enum value in an existing field. So negotiate any such addition as a capability (`handshake.ts`).
 
 import { SLOT_COUNT } from "../base/ids.ts";
-import { DATABASE_COUNT } from "../base/redis-key-encoding.ts";
+import { DATABASE_COUNT } from "../base/keys/redis-key-encoding.ts";
 import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/eviction/packed-keys.ts";
 import { DEPARTED_MAX } from "../core/membership/departed-members.ts";
 import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts";

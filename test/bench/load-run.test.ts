@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { Histogram } from "../../src/base/histogram.ts";
+import { Histogram } from "../../src/base/structures/histogram.ts";
 import type { Target } from "../../src/benchmarks/load/client-interface.ts";
 import { openTarget } from "../../src/benchmarks/load/clients.ts";
 import { LoadRun } from "../../src/benchmarks/load/load-run.ts";

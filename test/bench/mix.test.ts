@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { drawOperations, parseMix, shareOf } from "../../src/benchmarks/load/mix.ts";
 
 test.each(["get:3,set:1", "get:0.75 set:.25", " set: 25%, get: 75%,", "get:3,delete:0,set:1"])(

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
-import { identifyProcess } from "../../src/io/os-process.ts";
+import { identifyProcess } from "../../src/io/os/os-process.ts";
 import { localServer } from "../../src/local/find-local-cluster.ts";
 import { type ClusterState, STATE_DIRECTORY, StateDirectory } from "../../src/local/state-directory.ts";
 import { waitFor } from "../../src/local/wait.ts";

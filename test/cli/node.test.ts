@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { closeSync, existsSync, openSync } from "node:fs";
 import { createServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { identifyProcess, processState } from "../../src/io/os-process.ts";
+import { identifyProcess, processState } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { COMMAND } from "../support/ensure-built.ts";

@@ -3,7 +3,7 @@
 import { inspect } from "node:util";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseClusterUrl } from "../../src/base/cluster-url.ts";
+import { parseClusterUrl } from "../../src/base/connection/cluster-url.ts";
 import { resolveClientOptions } from "../../src/client/api/options.ts";
 import { resolveSettings, unitRemarks } from "../../src/hosting/settings.ts";
 import { resolveNodeOptions } from "../../src/server/options.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { RingId } from "../../src/base/ids.ts";
-import { TimerWheel } from "../../src/base/timer-wheel.ts";
+import { TimerWheel } from "../../src/base/time/timer-wheel.ts";
 import type { CallRequest } from "../../src/client/state-machine-types.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";

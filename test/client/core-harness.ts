@@ -2,9 +2,9 @@
 // each direction.
 
 import type { CacheError } from "../../src/base/errors.ts";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../src/base/ids.ts";
-import { Prng } from "../../src/base/prng.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import type { ClientTiming } from "../../src/client/requests/timeouts-and-limits.ts";
 import type {
@@ -18,7 +18,7 @@ import type { Liveness, RingState } from "../../src/core/messages/members.ts";
 import type { ClientReply, Failure, Topology, TopologyMember } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import { computeRingId, ringParameters } from "../../src/core/ring/ring.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 
 export const hashes = await loadHashes();
 

@@ -3,15 +3,15 @@
 
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import type { ClientReply, Topology } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { ValueFormat } from "../../src/core/messages/values.ts";
 import { computeRingId, ringParameters } from "../../src/core/ring/ring.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
-import type { Link, LinkHandlers } from "../../src/io/link.ts";
-import { LinkAcceptor } from "../../src/io/link-acceptor.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import type { Link, LinkHandlers } from "../../src/io/links/link.ts";
+import { LinkAcceptor } from "../../src/io/links/link-acceptor.ts";
 import { resolveLinkLimits } from "../../src/wire/limits.ts";
 
 type Request = Exclude<ClientRequest, { kind: "ping" }>;

@@ -1,11 +1,11 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import { lockRequestSender } from "../../src/client/locks/lock-requests.ts";
 import type { LockState } from "../../src/client/locks/lock-state.ts";
 import type { CallReply, CallRequest } from "../../src/client/state-machine-types.ts";
 import { hasMetadata, tagHashesOf } from "../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 
 const given: LockState = { holder: "ada", leaseMs: 1_000, beat: 0, beatAt: 0, token: 0, as: "", waiting: [] };
 

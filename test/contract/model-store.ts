@@ -1,9 +1,9 @@
 // A reference model of the store: a plain list without a memory limit. After any sequence of calls, a real
 // store engine must hold the same entries, unless it has reached its memory limit.
 
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
-import { databaseOf } from "../../src/base/redis-key-encoding.ts";
+import { databaseOf } from "../../src/base/keys/redis-key-encoding.ts";
 import type { SlotDigest } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { entryHash } from "../../src/core/store/digest.ts";

@@ -4,7 +4,7 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import type { Store } from "../../src/core/store/store.ts";

@@ -1,7 +1,7 @@
 // Test fixture: the replication components of one node, with a hand-made view of the cluster. By default
 // there are three members and every hash slot is in sync. Outgoing messages are collected, not sent.
 
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
 import { HybridClock, stampOf } from "../../src/core/cluster/hybrid-clock.ts";

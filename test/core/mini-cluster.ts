@@ -1,10 +1,10 @@
 // A minimal in-memory cluster of NodeCores on virtual time. Messages arrive in order after a fixed delay. Use
 // it to test a node's behaviour without the random faults of the full simulator.
 
-import type { Hashes } from "../../src/base/hash.ts";
-import { Heap } from "../../src/base/heap.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../src/base/ids.ts";
-import { Prng } from "../../src/base/prng.ts";
+import { Heap } from "../../src/base/structures/heap.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import type { ClientReply, Topology, TopologyUpdate } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";

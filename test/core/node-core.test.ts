@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../src/base/hash.ts";
-import { slotOfKey } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../src/base/ids.ts";
 import type { Change } from "../../src/core/messages/values.ts";
 import { STANDING_MS, TARGET_MS } from "../../src/core/node/admission-control.ts";
@@ -8,7 +8,7 @@ import type { NodeCoreInput } from "../../src/core/options.ts";
 import { NOT_ALONE } from "../../src/core/read/reads.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 import { MiniCluster } from "./mini-cluster.ts";
 
 let hashes: Hashes;

@@ -3,8 +3,8 @@
 // advances it.
 
 import { assertNever } from "../../src/base/assert.ts";
-import type { Hashes } from "../../src/base/hash.ts";
-import { slotOfKey } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import { Coordinator } from "../../src/core/coordinator/coordinator.ts";
 import { unpackVersions } from "../../src/core/eviction/packed-keys.ts";

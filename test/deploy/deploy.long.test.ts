@@ -11,7 +11,7 @@ import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFailed, test, vi } from "vitest";
 import { HostNetwork } from "../../cluster/namespaces.ts";
-import { formatAddress } from "../../src/base/address.ts";
+import { formatAddress } from "../../src/base/connection/address.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { Examples } from "../examples/install.ts";
 import { ROOT } from "../support/ensure-built.ts";

@@ -4,7 +4,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { formatAddress } from "../../src/base/address.ts";
+import { formatAddress } from "../../src/base/connection/address.ts";
 import type { Container, Containers } from "./containers.ts";
 import type { ControlPlane } from "./control-plane.ts";
 import type { Image } from "./image.ts";

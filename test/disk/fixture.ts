@@ -4,14 +4,14 @@ import { mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../src/base/ids.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { SnapshotHead } from "../../src/disk/snapshot-metadata.ts";
 import { writeSnapshot } from "../../src/disk/snapshot-writer.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 
 const hashes = await loadHashes();
 

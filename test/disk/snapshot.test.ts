@@ -4,7 +4,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { SnapshotReader } from "../../src/disk/snapshot-reader.ts";

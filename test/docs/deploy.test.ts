@@ -3,7 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { parseBytes } from "../../src/base/units.ts";
+import { parseBytes } from "../../src/base/text/units.ts";
 import { allRows, codesIn, readPage } from "../support/pages.ts";
 import { hasProgram, run } from "../support/programs.ts";
 import { ringhold } from "../support/run-command.ts";

@@ -1,7 +1,7 @@
 // Draws the operands of a call: keys, attributes, and values whose sizes lie around the thresholds at which a
 // write takes another path.
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { Kind, Model, Options, Value } from "./model.ts";
 
 const KIB = 1024;

@@ -3,7 +3,7 @@
 // or hang.
 
 import { ERROR_CODES } from "../../src/base/errors.ts";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { type Cache, CacheError } from "../../src/index.ts";
 
 const KEYS: readonly unknown[] = [

@@ -3,7 +3,7 @@
 // its data if it rejected all requests.
 
 import fc from "fast-check";
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import { SLOT_COUNT, type Slot } from "../../src/base/ids.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";

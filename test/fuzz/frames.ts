@@ -6,10 +6,10 @@
 import { once } from "node:events";
 import fc from "fast-check";
 import WebSocket from "ws";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
-import { clientIdentity, type LocalIdentity } from "../../src/io/link.ts";
-import { DialerHandshake } from "../../src/io/link-handshake.ts";
+import { clientIdentity, type LocalIdentity } from "../../src/io/links/link.ts";
+import { DialerHandshake } from "../../src/io/links/link-handshake.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 import { closedAddress } from "../support/closed-address.ts";
 import { clientRequestArbitrary, gossipMessageArbitrary, peerMessageArbitrary } from "../wire/arbitraries.ts";

@@ -1,9 +1,9 @@
 // A short fuzz run. `npm run fuzz` is the long one. Each bug that fuzzing found has its own regression test.
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import { type Cache, type EmbeddedNode, startNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 import { fuzzArguments } from "./arguments.ts";
 import { fuzzClientCore, fuzzPeerCore } from "./core.ts";
 import { fuzzDecoder, fuzzFrames } from "./frames.ts";

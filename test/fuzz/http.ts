@@ -2,7 +2,7 @@
 // node must answer each with a status or close the connection. Its health endpoint must keep working.
 
 import { connect } from "node:net";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { mutate } from "./mutate.ts";
 
 /** The result of a fuzz run. The run passed if `wrong` is empty. */

@@ -1,7 +1,7 @@
 // Mutates bytes for fuzzing: flips bits, and cuts, splices, duplicates or overwrites bytes. All randomness
 // comes from the given generator, so a seed reproduces the result.
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 
 /** msgpack type bytes. Writing one into a frame changes the type or length of the value at that position. */
 const HEADS = [0xc0, 0xc1, 0xc4, 0xc6, 0xcb, 0xcf, 0xd4, 0xd9, 0xdb, 0xdc, 0xdd, 0xdf, 0xff];

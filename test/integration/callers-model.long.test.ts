@@ -4,7 +4,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, onTestFinished, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { type Cache, CacheError, connect, type Lock } from "../../src/index.ts";
 import { startThree, stopNodes } from "../support/redis-nodes.ts";
 import { countRequests } from "../support/request-count.ts";

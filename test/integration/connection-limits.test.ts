@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { connect } from "../../src/index.ts";
-import * as clock from "../../src/io/clock.ts";
+import * as clock from "../../src/io/time/clock.ts";
 import { sendCommand } from "../../src/local/admin-command.ts";
 import { fetchNodeStatus, httpGet } from "../../src/local/node-http.ts";
 import { closeDialled, dial, start, stopNodes } from "../support/redis-nodes.ts";

@@ -3,7 +3,7 @@
 // stale period, tags and pinning. `SEED=7 ROUNDS=10` draws other and more episodes.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { COMMANDS, isWrite } from "../../src/redis/protocol/command-table.ts";
 import { ModelledCluster } from "../entry-model/cluster.ts";
 import { KINDS, type Kind, Model } from "../entry-model/model.ts";

@@ -3,9 +3,9 @@
 // must not change.
 
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../src/base/ids.ts";
-import { Prng } from "../../src/base/prng.ts";
 import type { GossipMessage, MemberRecord } from "../../src/core/messages/members.ts";
 import type { PeerMessage } from "../../src/core/messages/message.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
@@ -13,7 +13,7 @@ import { NodeCore } from "../../src/core/node-core.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { connect, type EmbeddedNode, type NodeEvent, startNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 import { type RunningServer, startServer } from "../../src/server/node.ts";
 
 const SECRET = "a secret of more than sixteen bytes";

@@ -13,7 +13,7 @@ import {
   type ProcessIdentity,
   processState,
   signalProcess,
-} from "../../src/io/os-process.ts";
+} from "../../src/io/os/os-process.ts";
 import { COMMAND } from "../support/ensure-built.ts";
 
 /** A script that records SIGTERM and SIGWINCH in files, and runs until a file named `finish` exists. */

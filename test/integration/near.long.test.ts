@@ -3,7 +3,7 @@
 
 import { expect, test, vi } from "vitest";
 import { callAtRate } from "../../bench/lib/call-at-rate.ts";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { type Cache, CacheError, connect } from "../../src/index.ts";
 import { startCluster } from "../../src/testing/index.ts";
 

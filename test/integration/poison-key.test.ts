@@ -4,10 +4,10 @@
 import { afterEach, expect, test, vi } from "vitest";
 import type { Message } from "../../src/core/messages/message.ts";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
-import { clientIdentity } from "../../src/io/link.ts";
+import { clientIdentity } from "../../src/io/links/link.ts";
 import { encodeFrame } from "../../src/wire/codec.ts";
 import { FIRST_TRY } from "../first-try.ts";
-import { closeAll, connectGreeted, type RawSocket } from "../io/link-fixture.ts";
+import { closeAll, connectGreeted, type RawSocket } from "../io/links/link-fixture.ts";
 import { expectListed } from "../support/listed.ts";
 
 const nodes: EmbeddedNode[] = [];

@@ -3,7 +3,7 @@
 // valkey-server or redis-server. Set SEED and COMMANDS for different or longer runs.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { findRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { type Servers, startRedisServers } from "../../src/benchmarks/peers/start-servers.ts";
 import type { EmbeddedNode } from "../../src/index.ts";

@@ -2,7 +2,7 @@
 // Redis: every reply must be the same. `SEED=7 STEPS=20000 npx vitest run FILE` tries other, longer runs.
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { findRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
 import type { EmbeddedNode } from "../../src/index.ts";
 import { withRealRedis } from "../redis-suite/real-redis.ts";

@@ -1,7 +1,7 @@
 // `npm run fuzz:redis [-- REQUESTS [SEED]]` runs the full Redis server fuzz test against a new node process.
 
 import { startNodeProcess } from "../../cluster/node-process.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { fuzz } from "./redis-fuzz.ts";
 
 const [requests = 1_000_000, seed = 1] = process.argv.slice(2).map(Number);

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { startNodeProcess } from "../../cluster/node-process.ts";
-import { residentBytesOf } from "../../src/io/os-process.ts";
+import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { fuzz } from "./redis-fuzz.ts";
 
 test("The Redis server answers honest requests rightly among mutated ones, and keeps its memory", async () => {

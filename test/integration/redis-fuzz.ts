@@ -2,7 +2,7 @@
 // another connection must get the correct reply. The same seed sends the same bytes.
 
 import { connect, type Socket } from "node:net";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { COMMANDS } from "../../src/redis/protocol/command-table.ts";
 
 /** The result of a fuzz run. */

@@ -6,7 +6,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { encode, RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, closedLater } from "../support/redis-nodes.ts";

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, expect, test, vi } from "vitest";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
-import { fingerprint } from "../../src/io/auth-proofs.ts";
-import { clientIdentity } from "../../src/io/link.ts";
-import { DialerHandshake } from "../../src/io/link-handshake.ts";
-import { closeAll, connectRaw } from "../io/link-fixture.ts";
+import { clientIdentity } from "../../src/io/links/link.ts";
+import { DialerHandshake } from "../../src/io/links/link-handshake.ts";
+import { fingerprint } from "../../src/io/security/auth-proofs.ts";
+import { closeAll, connectRaw } from "../io/links/link-fixture.ts";
 
 const OLD = "the old secret of the cluster";
 const NEW = "the new secret of the cluster";

@@ -13,7 +13,7 @@ import {
   type NodeEvent,
   startNode,
 } from "../../src/index.ts";
-import { fingerprint } from "../../src/io/auth-proofs.ts";
+import { fingerprint } from "../../src/io/security/auth-proofs.ts";
 import { RawRedis } from "../support/raw-redis.ts";
 
 const OLD = "the old secret of the cluster";

@@ -4,7 +4,7 @@
 import { Redis } from "ioredis6";
 import { expect, onTestFinished, test } from "vitest";
 import { withLocalSession } from "../../cluster/local-session.ts";
-import { sleep } from "../../src/io/real-timers.ts";
+import { sleep } from "../../src/io/time/real-timers.ts";
 
 test("get and GET return the new value when they reach a paused replica on a socket that is read first", () =>
   withLocalSession({ nodes: 3, redisBasePort: 0 }, async ({ cluster, cache }) => {

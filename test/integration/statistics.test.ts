@@ -1,7 +1,7 @@
 // Checks that the cache's hit and miss statistics match what its callers observe.
 
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { startThree, stopNodes } from "../support/redis-nodes.ts";

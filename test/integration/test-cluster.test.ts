@@ -7,7 +7,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { identifyProcess, processState } from "../../src/io/os-process.ts";
+import { identifyProcess, processState } from "../../src/io/os/os-process.ts";
 import { StateDirectory } from "../../src/local/state-directory.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { COMMAND, ROOT } from "../support/ensure-built.ts";

@@ -11,8 +11,8 @@ import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "n
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import WebSocket from "ws";
 import { type CacheError, connect, type EmbeddedNode, type NodeOptions, startNode } from "../../src/index.ts";
-import type { LocalIdentity } from "../../src/io/link.ts";
-import { dialLink } from "../../src/io/link-dial.ts";
+import type { LocalIdentity } from "../../src/io/links/link.ts";
+import { dialLink } from "../../src/io/links/link-dial.ts";
 import { FIRST_TRY } from "../first-try.ts";
 import { Authority, type Certificate, pemOf } from "../support/authority.ts";
 import { closedAddress } from "../support/closed-address.ts";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { COMMAND_CLASSES, type CommandClass } from "../../src/base/acl-grants.ts";
+import { COMMAND_CLASSES, type CommandClass } from "../../src/base/connection/acl-grants.ts";
 import { NO_PAYLOAD, packRecords } from "../../src/core/collections/collection-format.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import type { Change } from "../../src/core/messages/values.ts";

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { identifyProcess } from "../../src/io/os-process.ts";
+import { identifyProcess } from "../../src/io/os/os-process.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { type ClusterState, livingNodes, StateDirectory } from "../../src/local/state-directory.ts";
 

@@ -2,7 +2,7 @@
 // use a few keys and members, so that they meet ties, wrong types, empty results and invalid arguments.
 // They run in three databases, and on short and long keys.
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import { encode, type RawRedis } from "../support/raw-redis.ts";
 import { replyEnd } from "./reply-end.ts";
 

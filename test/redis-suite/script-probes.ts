@@ -4,7 +4,7 @@
 // Not covered: the sign of NaN and of the table key -0, which Ringhold does not preserve; arguments that make
 // Redis allocate gigabytes or loop for minutes; and `error({})`, which crashes redis-server 7.0.15.
 
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 
 interface Group {
   readonly chosen: readonly string[];

@@ -3,7 +3,7 @@
 
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { MemberId, RingId, Slot } from "../../src/base/ids.ts";
 import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
 import type {
@@ -18,7 +18,7 @@ import { SlotWatch } from "../../src/redis/caching/slot-subscriptions.ts";
 import { ReadTable } from "../../src/redis/caching/tracking-table.ts";
 import { SlotWatchers } from "../../src/server/slot-change-notifications.ts";
 
-vi.mock("../../src/io/real-timers.ts", () => import("../support/global-timers.ts"));
+vi.mock("../../src/io/time/real-timers.ts", () => import("../support/global-timers.ts"));
 
 beforeEach(() => {
   vi.useFakeTimers();

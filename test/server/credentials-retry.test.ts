@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
-import { fingerprint } from "../../src/io/auth-proofs.ts";
+import { fingerprint } from "../../src/io/security/auth-proofs.ts";
 import { Credentials } from "../../src/server/security/credentials.ts";
 
 const failing = vi.hoisted(() => ({ is: false, count: 0 }));

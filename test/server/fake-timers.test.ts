@@ -1,7 +1,7 @@
 // Nodes and clients must work in applications whose tests use fake timers, which only advance on demand.
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { readNow } from "../../src/io/clock.ts";
+import { readNow } from "../../src/io/time/clock.ts";
 
 type Product = typeof import("../../src/index.ts");
 
@@ -56,7 +56,7 @@ test("a node and a client work when they are loaded after the fakes were put in 
 });
 
 test("readNow reads the real clocks under fake timers", async () => {
-  const later = await import("../../src/io/clock.ts");
+  const later = await import("../../src/io/time/clock.ts");
   const before = [readNow(), later.readNow()];
   vi.setSystemTime(0);
 

@@ -8,7 +8,7 @@ import type { Message, Path } from "../../src/core/messages/message.ts";
 import { NOT_ALONE } from "../../src/core/read/reads.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { NodeStatus } from "../../src/core/status.ts";
-import { type Link, type LinkHandlers, OPEN_ACCESS, type RemoteIdentity } from "../../src/io/link.ts";
+import { type Link, type LinkHandlers, OPEN_ACCESS, type RemoteIdentity } from "../../src/io/links/link.ts";
 import type { NodeMachine } from "../../src/server/core-factory.ts";
 import { CAPABILITIES } from "../../src/wire/handshake.ts";
 

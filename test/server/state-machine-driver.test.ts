@@ -3,7 +3,7 @@ import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { Driver, type DriverPorts } from "../../src/server/state-machine-driver.ts";
 import { ScriptedCore } from "./fakes.ts";
 
-vi.mock("../../src/io/real-timers.ts", () => import("../support/global-timers.ts"));
+vi.mock("../../src/io/time/real-timers.ts", () => import("../support/global-timers.ts"));
 
 const PING: Input = { kind: "client", client: 1, request: { kind: "ping", sentMs: 1 } };
 const REFUTED: Effect = { kind: "event", event: { type: "refuted", incarnation: 1 } };

@@ -1,8 +1,8 @@
 // Copy speed and volume in a deploy, on virtual time. `npm run bench -- blue-green` uses real processes.
 
 import { beforeAll, expect, test } from "vitest";
-import type { Hashes } from "../../src/base/hash.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
+import { loadHashes } from "../../src/io/hashing/hashes.ts";
 import type { Operation } from "./client-adapter.ts";
 import { callAll } from "./load.ts";
 import { World } from "./world.ts";

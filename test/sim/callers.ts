@@ -1,7 +1,7 @@
 // Base class of the specialised callers: gives them their own clients, pauses between calls, and counters for
 // the campaign report. They stop with the run's workloads.
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { Operation, Settled, SpecialOperation } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
 import { prngFor } from "./randomness.ts";

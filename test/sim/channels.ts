@@ -2,8 +2,8 @@
 // connection is dialled on demand, messages wait for it for at most two seconds, and failed dials back off
 // exponentially.
 
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../src/base/ids.ts";
-import type { Prng } from "../../src/base/prng.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
 import type { ClusterStanding } from "../../src/core/state-machine.ts";
 import { ONE_LINK } from "../../src/wire/handshake.ts";

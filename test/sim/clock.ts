@@ -1,7 +1,7 @@
 // A host's two clocks on virtual time. The monotonic clock starts at any value and never goes back. The wall
 // clock can be skewed, drift and jump, as on a machine whose time daemon has failed.
 
-import { SuspendAwareClock } from "../../src/base/suspend-aware-clock.ts";
+import { SuspendAwareClock } from "../../src/base/time/suspend-aware-clock.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 
 /** Wall time at the beginning of every run (ms since 1970). */
@@ -28,7 +28,7 @@ export class HostClock {
   /** Relative speed error of the wall clock: 0.0002 is 200 parts per million fast. */
   #drift = 0;
   #driftSinceMs = 0;
-  /** The clock that the process reads (src/io/clock.ts). Created on first use. */
+  /** The clock that the process reads (src/io/time/clock.ts). Created on first use. */
   #steady: SuspendAwareClock | undefined;
   /** Added to virtual time to give the clock that runs on while the machine is suspended. */
   #bootOffsetMs = 0;

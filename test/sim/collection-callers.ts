@@ -5,7 +5,7 @@
 // 3. A retried edit answers the same count as its first attempt would have, even if it deleted the key.
 
 import { checkKey, type KeyOperation } from "../../cluster/linearizability.ts";
-import { asciiBytes, asciiText } from "../../src/base/ascii.ts";
+import { asciiBytes, asciiText } from "../../src/base/text/ascii.ts";
 import { Collection } from "../../src/core/collections/collection.ts";
 import {
   fieldPayload,

@@ -1,6 +1,6 @@
 // Mutants of hashes, sets and sorted sets. `controls.ts` lists them.
 
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import { OUTLINE } from "../../src/core/collections/selection.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";

@@ -1,7 +1,7 @@
 // Mutants: deliberately broken nodes and clients, which show that the checkers can detect bugs. Each wraps
 // the real core, so the code under test needs no hooks.
 
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import { EXACT } from "../../src/core/messages/capabilities.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";

@@ -2,7 +2,7 @@
 // at once or seconds later, through any of the clients that have made calls recently. These reads have their
 // own history, so a scenario's checks of its own calls do not see them.
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import { History, type Recorded } from "./history.ts";
 import { prngFor } from "./randomness.ts";
 import type { World } from "./world.ts";

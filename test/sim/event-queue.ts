@@ -1,8 +1,8 @@
 // Virtual time: runs events in time order. Simultaneous events run in a seeded random order, so that no run
 // relies on an order that a real system does not guarantee.
 
-import { Heap } from "../../src/base/heap.ts";
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
+import { Heap } from "../../src/base/structures/heap.ts";
 
 interface Event {
   readonly atMs: number;

@@ -1,8 +1,8 @@
 // Production-like load on three nodes that pay for their work: four clients, skewed keys, an open loop and
 // default options.
 
-import type { Hashes } from "../../src/base/hash.ts";
-import type { Prng } from "../../src/base/prng.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { Operation } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
 import { Processors } from "./processors.ts";

@@ -4,7 +4,7 @@
 // Some hot keys are written once and then only read. Invariant: while the cluster is healthy, no replica
 // evicts a key that is in use on another replica.
 
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { ReadMode } from "../../src/core/messages/values.ts";
 import { Callers } from "./callers.ts";
 import type { ClientProcess } from "./client-process.ts";

@@ -1,8 +1,8 @@
 // The steps and checks that the recovery scenarios share. Users have sessions, half of them log out during an
 // incident, and afterwards the sessions are read. No check is relaxed because a recovery has happened.
 
-import { slotOfKey } from "../../src/base/hash.ts";
-import type { Prng } from "../../src/base/prng.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import { checkNoStaleReads } from "./checkers/registers.ts";
 import type { Operation } from "./client-adapter.ts";
 import { describeRecorded, type Recorded } from "./history.ts";

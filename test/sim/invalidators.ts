@@ -4,7 +4,7 @@
 // Invariants: a read that began after a row's invalidation was acknowledged misses, and a row that no
 // invalidation has named stays.
 
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import { RULES_MAX as RULES_PER_CALL_MAX } from "../../src/core/messages/limits.ts";
 import type { ReadMode, WriteMode } from "../../src/core/messages/values.ts";
 import { VALUE_FORMAT } from "../../src/core/messages/values.ts";

@@ -1,7 +1,7 @@
 // Callers that scan and count all keys, and change the TTLs of their own keys. They have their own client and
 // random generators, so they do not change a seed's other random choices.
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import { checkCount, checkScan, checkTouched } from "./checkers/lookers.ts";
 import type { Operation, Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";

@@ -2,7 +2,7 @@
 // takes to reach every node, the gossip traffic, and whether a healthy node is declared dead. Runs on
 // test/core/membership/swim-sim.ts.
 
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { roundOf } from "../../src/core/liveness/heartbeats.ts";
 import { MEMBERSHIP_DEFAULTS } from "../../src/core/options.ts";
 import { HEARTBEAT_MS } from "../../src/core/shared/failover-timing.ts";

@@ -2,8 +2,8 @@
 // through their near caches. Invariants, checked on virtual time: a near cache hit is within the staleness
 // bound, and is never older than a value that the same client has already read.
 
-import type { Hashes } from "../../src/base/hash.ts";
-import { slotOfKey } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import { InvalidationPoller } from "../../src/client/near/invalidation-poller.ts";
 import { NearCache } from "../../src/client/near/near-cache.ts";

@@ -5,7 +5,7 @@
 // short cut only causes delay (retransmission with exponential backoff). Mode `datagram` is harsher than
 // reality: any frame can be lost, duplicated or reordered. The core must tolerate both.
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { Path } from "../../src/core/messages/message.ts";
 import { prngFor } from "./randomness.ts";
 

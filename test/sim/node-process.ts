@@ -2,9 +2,9 @@
 // on demand, sends at most one frame per step and destination, reports link changes to the core, and dials
 // the seeds until it has a cluster ID.
 
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";
-import type { Prng } from "../../src/base/prng.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import { MERGE, TOPOLOGY_NEWS } from "../../src/core/messages/capabilities.ts";
 import { type GossipMessage, isGossip } from "../../src/core/messages/members.ts";

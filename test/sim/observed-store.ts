@@ -1,7 +1,7 @@
 // A store that reports the values it evicts for lack of memory. It does not report values that it removes
 // because another replica evicted them: that replica reports the eviction.
 
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
 import { bareValue, isEvictionExempt } from "../../src/core/shared/entry-metadata.ts";
 import { SegmentStore, type SegmentStoreOptions } from "../../src/core/store/segment-store.ts";

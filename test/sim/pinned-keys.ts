@@ -1,8 +1,8 @@
 // Pinned keys that fill the quota of small stores, and commits of many of them in batches, as a Redis script
 // makes them. Invariant: the keys hold what the last commit left, and a commit changes all its keys or none.
 
-import { asciiBytes } from "../../src/base/ascii.ts";
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
+import { asciiBytes } from "../../src/base/text/ascii.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../src/core/replica/write-intents.ts";

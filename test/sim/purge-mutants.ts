@@ -1,6 +1,6 @@
 // Mutants of eviction and of /safez, most of which behave like release 0.2.0. `controls.ts` lists them.
 
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
 import type { AbsenceCause } from "../../src/core/messages/eviction-notices.ts";
 import type { Message } from "../../src/core/messages/message.ts";

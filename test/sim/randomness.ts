@@ -1,7 +1,7 @@
 // One random generator per concern, derived from the run's seed and the concern's name. Removing a fault, a
 // client or a message then changes no other random choice, so a failing run can be shrunk.
 
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 
 /** Returns the random generator for one purpose (`concern`) in the run with this seed. */
 export function prngFor(seed: number, concern: string): Prng {

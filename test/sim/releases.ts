@@ -9,7 +9,7 @@
 
 import { downgradeFor } from "../../src/core/compatibility/message-downgrade.ts";
 import type { Message } from "../../src/core/messages/message.ts";
-import type { Link } from "../../src/io/link.ts";
+import type { Link } from "../../src/io/links/link.ts";
 import { mayReceive, type NodeMessage } from "../../src/server/links/peer-send-queue.ts";
 import { Violation } from "./violation.ts";
 

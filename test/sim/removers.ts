@@ -7,7 +7,7 @@
 // 1. A lineage that began before a removal is not seen after it, in any write mode.
 // 2. Each key's calls are linearizable, with a removal as a delete. So a removal spares later writes.
 
-import { asciiBytes } from "../../src/base/ascii.ts";
+import { asciiBytes } from "../../src/base/text/ascii.ts";
 import { Collection } from "../../src/core/collections/collection.ts";
 import {
   type MemberRecord,

@@ -1,6 +1,6 @@
 // Runs one scenario with one seed. `runSeed` runs it twice and requires equal fingerprints.
 
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import { checkDefaultReads } from "./checkers/default-reads.ts";
 import { UNDECIDED, Violation } from "./violation.ts";
 import { World, type WorldOptions } from "./world.ts";

@@ -2,7 +2,7 @@
 
 import { assert } from "../../src/base/assert.ts";
 import { CacheError } from "../../src/base/errors.ts";
-import type { Hashes } from "../../src/base/hash.ts";
+import type { Hashes } from "../../src/base/hashing/hash.ts";
 import { allSlots } from "../../src/base/ids.ts";
 import { addressOf, clientRouting } from "../../src/client/bulk/scan-routing.ts";
 import { ClientCore } from "../../src/client/client-core.ts";

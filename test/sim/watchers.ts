@@ -5,7 +5,7 @@
 // 3. At rest, a key's last event since the last gap says whether the key exists. This covers expiry and
 //    eviction.
 
-import { slotOfKey } from "../../src/base/hash.ts";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import type { ClientInput as CoreInput } from "../../src/client/state-machine-types.ts";
 import {

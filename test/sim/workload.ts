@@ -1,7 +1,7 @@
 // The general workload: callers that each have one operation in flight at a time, and record its result in
 // the history.
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { ReadMode, WriteMode } from "../../src/core/messages/values.ts";
 import type { Operation, Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";

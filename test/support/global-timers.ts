@@ -1,8 +1,8 @@
-// A replacement for `src/io/real-timers.ts` that obeys fake timers. The real module ignores them, so that an
-// application's fake timers cannot stop the cache. A unit test that needs fake timers installs this one with
-// `vi.mock("…/src/io/real-timers.ts", () => import("…/support/global-timers.ts"))`.
+// A replacement for `src/io/time/real-timers.ts` that obeys fake timers. The real module ignores them, so
+// that an application's fake timers cannot stop the cache. A unit test that needs fake timers installs this
+// one with `vi.mock("…/src/io/time/real-timers.ts", () => import("…/support/global-timers.ts"))`.
 
-type Timers = typeof import("../../src/io/real-timers.ts");
+type Timers = typeof import("../../src/io/time/real-timers.ts");
 
 export const original: Timers["original"] = (name) => globalThis[name];
 export const setTimeout = ((...parts: Parameters<typeof globalThis.setTimeout>) =>

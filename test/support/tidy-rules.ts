@@ -258,7 +258,7 @@ const purity: Rule = (file, files) => {
  * The only files that may use the global timers and clocks. They capture them before a test can install
  * fakes, and all other files import them from there.
  */
-const TIME_SOURCES = ["src/io/real-timers.ts", "src/io/clock.ts"];
+const TIME_SOURCES = ["src/io/time/real-timers.ts", "src/io/time/clock.ts"];
 const TIMERS = /(?<![.\w$#])(?:(?:set|clear)(?:Timeout|Interval|Immediate)|queueMicrotask)\b(?!\s*\??:)/g;
 const CLOCKS =
   /(?<![.\w$#])(?:Date\s*\.\s*now\b|new\s+Date\s*\(\s*\)|performance\b|process\s*\.\s*(?:hrtime|nextTick)\b)/g;
@@ -273,7 +273,9 @@ const realTime: Rule = (file, files) => {
   return [
     ...[...file.code.matchAll(TIMERS)]
       .filter(([timer]) => !imported.has(timer))
-      .map(({ 0: timer, index }) => at(file, index, `does not take ${timer} from src/io/real-timers.ts`)),
+      .map(({ 0: timer, index }) =>
+        at(file, index, `does not take ${timer} from src/io/time/real-timers.ts`),
+      ),
     // An adapter may read the global clock, because it compares its timestamps with the application's.
     ...(isAdapter(file)
       ? []

@@ -4,7 +4,7 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 import { decodeHandshake, decodeWelcome } from "../../src/wire/handshake.ts";
 import type { Source } from "../../src/wire/schema.ts";

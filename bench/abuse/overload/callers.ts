@@ -9,7 +9,7 @@ import { fork } from "node:child_process";
 import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { Histogram } from "../../../src/base/histogram.ts";
+import { Histogram } from "../../../src/base/structures/histogram.ts";
 import { CacheError, connect } from "../../../src/index.ts";
 import { keepTo } from "../../lib/cores.ts";
 

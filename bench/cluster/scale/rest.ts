@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu-time.ts";
-import { residentBytesOf } from "../../../src/io/os-process.ts";
+import { residentBytesOf } from "../../../src/io/os/os-process.ts";
 import { waitFor } from "../../../src/local/wait.ts";
 import { startServer } from "../../../src/server/node.ts";
 import { type RealNode, startStandIns } from "./stand-ins.ts";

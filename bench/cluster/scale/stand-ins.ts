@@ -12,11 +12,11 @@ import type { MemberRecord } from "../../../src/core/messages/members.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { MEMBERSHIP_DEFAULTS } from "../../../src/core/options.ts";
 import { computeRingId, ringParameters } from "../../../src/core/ring/ring.ts";
-import { readNow } from "../../../src/io/clock.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
-import type { Link, LinkHandlers, LocalIdentity } from "../../../src/io/link.ts";
-import { LinkAcceptor } from "../../../src/io/link-acceptor.ts";
-import { dialLink } from "../../../src/io/link-dial.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import type { Link, LinkHandlers, LocalIdentity } from "../../../src/io/links/link.ts";
+import { LinkAcceptor } from "../../../src/io/links/link-acceptor.ts";
+import { dialLink } from "../../../src/io/links/link-dial.ts";
+import { readNow } from "../../../src/io/time/clock.ts";
 
 const REPLICAS = 3;
 const { leaseMs, probeIntervalMs, syncIntervalMs } = MEMBERSHIP_DEFAULTS;

@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import type * as Ringhold from "../../../src/index.ts";
 import { waitFor } from "../../../src/local/wait.ts";
 

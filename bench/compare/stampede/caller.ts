@@ -2,7 +2,7 @@
 // records each time that it has to load from the source.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import { callAtRate } from "../../lib/call-at-rate.ts";
 
 /** How the application uses its cache. */

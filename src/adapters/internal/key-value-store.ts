@@ -2,7 +2,7 @@
 // has already passed deletes the entry. Keys that Ringhold would reject are hashed. Such an entry stores the
 // original key with its value, so that listing can return the original key. Listing and clearing skip locks.
 
-import { hasLockFields, LOCK_PREFIX } from "../../base/lock-format.ts";
+import { hasLockFields, LOCK_PREFIX } from "../../base/keys/lock-format.ts";
 import type { Cache, CacheEntry, ReadOptions, Ttl, ViewOptions } from "../../index.ts";
 import { rethrowingReporter } from "./failure-reporter.ts";
 import { headOf, isHashed, nameOf } from "./long-key-hashing.ts";

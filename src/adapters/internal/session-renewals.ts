@@ -3,7 +3,7 @@
 
 import { LRUCache } from "lru-cache";
 import { invalidOption } from "../../base/errors.ts";
-import { parseDurationMs } from "../../base/units.ts";
+import { parseDurationMs } from "../../base/text/units.ts";
 import type { Ttl } from "../../index.ts";
 
 /** An expiry is needed only during its request. A session that was pushed out meanwhile is renewed. */

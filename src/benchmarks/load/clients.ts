@@ -2,7 +2,7 @@
 
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import { connect } from "../../index.ts";
 import type { Target, TargetSpec } from "./client-interface.ts";
 import { findPackage, loadPackage, notInstalled } from "./client-packages.ts";

@@ -5,8 +5,8 @@
 // calls on a schedule, and measures each call's latency from its scheduled time.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { Histogram } from "../../base/histogram.ts";
-import { Prng } from "../../base/prng.ts";
+import { Prng } from "../../base/hashing/prng.ts";
+import { Histogram } from "../../base/structures/histogram.ts";
 import { type Pace, PacedLoad } from "../traffic/paced-load.ts";
 import { zipf } from "../traffic/zipf.ts";
 import type { Operation, Target } from "./client-interface.ts";

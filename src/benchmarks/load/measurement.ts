@@ -1,7 +1,7 @@
 // The results of a load: what each client process counted in a period, and the figures for all of them.
 
-import { Histogram, type HistogramData } from "../../base/histogram.ts";
-import { formatCount } from "../../base/text-table.ts";
+import { Histogram, type HistogramData } from "../../base/structures/histogram.ts";
+import { formatCount } from "../../base/text/text-table.ts";
 
 /** Numbers of calls by operation and cause, such as `set ERR_TIMEOUT`. */
 export type Failures = Readonly<Record<string, number>>;

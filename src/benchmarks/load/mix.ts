@@ -1,6 +1,6 @@
 // A mix of operations, such as `get:65,delete:22,set:13`: its parser, and random draws from it.
 
-import type { Prng } from "../../base/prng.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
 import { OPERATIONS, type Operation } from "./client-interface.ts";
 
 /** The weight of each operation, above 0. Only the ratios matter. */

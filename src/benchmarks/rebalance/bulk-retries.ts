@@ -1,7 +1,7 @@
 // Retries the bulk calls that fill and verify a cluster. They are not what the benchmark measures, so on a
 // busy machine their timeouts must not end it. Measured calls are never retried.
 
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import type { LoadTarget } from "../traffic/load-generator.ts";
 
 /** A batch that fails this often ends the benchmark. The pauses grow, and add up to 19 s. */

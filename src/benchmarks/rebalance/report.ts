@@ -1,7 +1,7 @@
 // Formats the results of the rebalance benchmark as text tables. Pure.
 
-import { type Column, formatCount, renderTable } from "../../base/text-table.ts";
-import { formatBytes } from "../../base/units.ts";
+import { type Column, formatCount, renderTable } from "../../base/text/text-table.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { formatMs } from "../traffic/report.ts";
 import type { Phase, SubjectResult } from "./scenario.ts";
 

@@ -6,8 +6,8 @@
 // writes each key, so the key's expected final value is known.
 
 import { CacheError } from "../../base/errors.ts";
-import { Histogram } from "../../base/histogram.ts";
-import { Prng } from "../../base/prng.ts";
+import { Prng } from "../../base/hashing/prng.ts";
+import { Histogram } from "../../base/structures/histogram.ts";
 import { PacedLoad } from "./paced-load.ts";
 import { CounterLedger, type Finding, Ledger, ledgerValue, type WriteOutcome } from "./write-ledger.ts";
 

@@ -1,7 +1,7 @@
 // Formats the load generator's results as rows of a report. Pure.
 
-import { formatCount, formatPercent } from "../../base/text-table.ts";
-import { formatDuration } from "../../base/units.ts";
+import { formatCount, formatPercent } from "../../base/text/text-table.ts";
+import { formatDuration } from "../../base/text/units.ts";
 import type { LoadResult, Verdict } from "./load-generator.ts";
 import type { MovedKeys } from "./moved-keys.ts";
 

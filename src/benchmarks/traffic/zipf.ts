@@ -1,6 +1,6 @@
 // Draws keys from a Zipf distribution, as in real cache traffic: a few are hot, and most are rarely used.
 
-import type { Prng } from "../../base/prng.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
 
 /** Returns a generator of ranks from 0 to `keys - 1`. Rank r has the weight (r + 1)^-exponent. */
 export function zipf({ keys, exponent }: Record<"keys" | "exponent", number>, prng: Prng): () => number {

@@ -3,9 +3,9 @@
 // as all nodes are ready.
 
 import { Command } from "commander";
-import { DEFAULT_PORT, PORT_MAX } from "../../base/address.ts";
-import { countOf } from "../../base/text-table.ts";
-import { monotonicMs } from "../../io/clock.ts";
+import { DEFAULT_PORT, PORT_MAX } from "../../base/connection/address.ts";
+import { countOf } from "../../base/text/text-table.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";

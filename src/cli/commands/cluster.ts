@@ -3,7 +3,7 @@
 
 import { resolve } from "node:path";
 import { Command } from "commander";
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
 import { option } from "../options.ts";

@@ -2,9 +2,9 @@
 // remedy. Exits with 1 if there is a problem.
 
 import type { Command } from "commander";
-import { countOf } from "../../base/text-table.ts";
-import { monotonicMs, readNow } from "../../io/clock.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { countOf } from "../../base/text/text-table.ts";
+import { monotonicMs, readNow } from "../../io/time/clock.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
 import { type ConnectionOptions, connectionArguments, httpOptions } from "../connection.ts";
 import type { CertificateState } from "../doctor/certificate-check.ts";
@@ -38,7 +38,7 @@ async function examine(options: DoctorOptions, command: Command): Promise<void> 
   const now = await takeSample(options, http);
   const [{ checkLayout }, { loadHashes }] = await Promise.all([
     import("../doctor/layout-checks.ts"),
-    import("../../io/hashes.ts"),
+    import("../../io/hashing/hashes.ts"),
   ]);
   const layout = checkLayout(ringMembersOf(now), now.asked.replicas, await loadHashes());
   const findings = [...diagnose(before, now), ...layout];

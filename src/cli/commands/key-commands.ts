@@ -1,7 +1,7 @@
 // The commands that read and write keys: get, set (in set.ts), del, incr, ttl, touch, has, keys, size, clear
 // and locate. A command that finds its key absent exits with code 1.
 import type { Command } from "commander";
-import { wallMs } from "../../io/clock.ts";
+import { wallMs } from "../../io/time/clock.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import { finiteNumber, integer, lifetime, option, withOptions } from "../options.ts";

@@ -3,7 +3,7 @@
 
 import type { Command } from "commander";
 import type { Lock } from "../../index.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { QuietExit } from "../errors.ts";
 import { lifetime, option, timeout, withOptions } from "../options.ts";

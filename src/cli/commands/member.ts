@@ -4,7 +4,7 @@
 
 import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
-import { shortenName } from "../../base/shorten-name.ts";
+import { shortenName } from "../../base/text/shorten-name.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";

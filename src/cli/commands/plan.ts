@@ -2,8 +2,8 @@
 // the free capacity of a running cluster.
 
 import { Command } from "commander";
-import { countOf, formatCount } from "../../base/text-table.ts";
-import { formatBytes } from "../../base/units.ts";
+import { countOf, formatCount } from "../../base/text/text-table.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { describeCapacity } from "../../core/ring/usable-capacity.ts";
 import { MEMORY_BYTES_MAX } from "../../server/options.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";

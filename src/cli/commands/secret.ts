@@ -4,7 +4,7 @@
 
 import { existsSync } from "node:fs";
 import { Command } from "commander";
-import { readText } from "../../io/text-file.ts";
+import { readText } from "../../io/os/text-file.ts";
 import { readSecretFile, secretLines } from "../../server/security/secret.ts";
 import { UsageError } from "../errors.ts";
 import { option } from "../options.ts";

@@ -4,7 +4,7 @@
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
-import { decodeText } from "../../io/text-file.ts";
+import { decodeText } from "../../io/os/text-file.ts";
 import { withCache } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import { integer, lifetime, option, withOptions } from "../options.ts";

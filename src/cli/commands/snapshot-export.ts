@@ -1,8 +1,8 @@
 // `ringhold snapshot export FILE`: writes all entries as JSON Lines, for inspection, editing or migration.
 
 import type { Command } from "commander";
-import { isReservedKey } from "../../base/redis-key-encoding.ts";
-import { countOf } from "../../base/text-table.ts";
+import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
+import { countOf } from "../../base/text/text-table.ts";
 import type { ClientDriver } from "../../client/client-driver.ts";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";

@@ -2,7 +2,7 @@
 // program, and prints a summary. Exits with 1 if a line was rejected.
 
 import type { Command } from "commander";
-import { countOf } from "../../base/text-table.ts";
+import { countOf } from "../../base/text/text-table.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { EXIT } from "../errors.ts";
 import type { ImportPlan, LineOutcome } from "../import-export/entry-import.ts";

@@ -4,9 +4,9 @@
 
 import { existsSync } from "node:fs";
 import { Command, Option } from "commander";
-import { COMMAND_CLASSES, type CommandClass } from "../../base/acl-grants.ts";
-import { SECRET_BYTES_MIN } from "../../base/redact.ts";
-import { readText } from "../../io/text-file.ts";
+import { COMMAND_CLASSES, type CommandClass } from "../../base/connection/acl-grants.ts";
+import { SECRET_BYTES_MIN } from "../../base/text/redact.ts";
+import { readText } from "../../io/os/text-file.ts";
 import { secretLines, secretsInVariable } from "../../server/security/secret.ts";
 import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/security/users.ts";
 import { readFile, readSecrets } from "../connection.ts";

@@ -1,8 +1,8 @@
 // Health checks for `ringhold doctor`: rules that turn node statuses into problems and risks, each with a
 // remedy. Pure; `commands/doctor.ts` collects the statuses.
 
-import { countOf } from "../../base/text-table.ts";
-import { formatDuration } from "../../base/units.ts";
+import { countOf } from "../../base/text/text-table.ts";
+import { formatDuration } from "../../base/text/units.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import {
   type MemberStatus,

@@ -1,8 +1,8 @@
 // The `ringhold doctor` check for large collections that are often replicated or decoded whole. Pure.
 
-import { describeKey } from "../../base/redis-key-encoding.ts";
-import { countOf } from "../../base/text-table.ts";
-import { formatBytes } from "../../base/units.ts";
+import { describeKey } from "../../base/keys/redis-key-encoding.ts";
+import { countOf } from "../../base/text/text-table.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { Finding } from "./finding.ts";
 

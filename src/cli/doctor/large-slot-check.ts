@@ -1,6 +1,6 @@
 // The `ringhold doctor` check for slots that unbalance the cluster. Pure.
 
-import { formatCount } from "../../base/text-table.ts";
+import { formatCount } from "../../base/text/text-table.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { Finding } from "./finding.ts";
 

@@ -1,10 +1,10 @@
 // The `ringhold doctor` checks of uneven zones, weights and memory: what the ring gave up, and what to add or
 // change. Pure.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
-import { formatPercent } from "../../base/text-table.ts";
-import { formatBytes } from "../../base/units.ts";
+import { formatPercent } from "../../base/text/text-table.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { type LayoutMember, layoutOf } from "../../core/ring/layout.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";
 import { weighZones } from "../../core/shared/zone-placement-rule.ts";

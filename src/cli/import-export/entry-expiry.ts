@@ -2,8 +2,8 @@
 // ones and rejects the others with a reason. `Date.parse` alone would guess: it reads 03.04.2027 as March 4,
 // February 30 as March 2, and a time without a zone in the zone of this machine.
 
-import { parseDurationMs } from "../../base/units.ts";
-import { wallMs } from "../../io/clock.ts";
+import { parseDurationMs } from "../../base/text/units.ts";
+import { wallMs } from "../../io/time/clock.ts";
 
 /** Options for parsing the expiry fields of an imported line. */
 export interface ExpiryOptions {

@@ -2,7 +2,7 @@
 // import stops; every line before the failed one has been processed.
 
 import type { Cache } from "../../index.ts";
-import { wallMs } from "../../io/clock.ts";
+import { wallMs } from "../../io/time/clock.ts";
 import { inOrder } from "./concurrent-map.ts";
 import { isLockEntry } from "./detect-lock-entries.ts";
 import type { ExpiryOptions } from "./entry-expiry.ts";

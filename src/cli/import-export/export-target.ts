@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { existsSync, linkSync, lstatSync, rmSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { openDurable } from "../../io/durable-file.ts";
+import { openDurable } from "../../io/os/durable-file.ts";
 import { renameFile } from "../../local/rename-file.ts";
 import { UsageError } from "../errors.ts";
 import { withCleanUp } from "../process/signals.ts";

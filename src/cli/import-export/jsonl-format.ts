@@ -15,8 +15,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
-import { escapeControls } from "../../base/escape-controls.ts";
-import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
+import { DATABASE_COUNT } from "../../base/keys/redis-key-encoding.ts";
+import { escapeControls } from "../../base/text/escape-controls.ts";
 import { CollectionValue } from "../../client/values/collection-value.ts";
 import { isWellFormed } from "../../client/values/validate-value.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";

@@ -1,12 +1,12 @@
-// Splits a stream of bytes into numbered lines of text, in the encodings that io/text-file.ts accepts.
+// Splits a stream of bytes into numbered lines of text, in the encodings that io/os/text-file.ts accepts.
 //
 // `readline` does not fit: it replaces bytes that are not UTF-8, holds a line of any length, and from Node 24
 // on also breaks lines at U+2028, which JSON allows inside a string.
 
 import { isUtf8 } from "node:buffer";
-import { formatBytes } from "../../base/units.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { isWellFormed } from "../../client/values/validate-value.ts";
-import { CTRL_Z, encodingOf } from "../../io/text-file.ts";
+import { CTRL_Z, encodingOf } from "../../io/os/text-file.ts";
 
 /** Longer lines are skipped. The limit fits the largest possible value (256 MiB) in base64. */
 export const LINE_BYTES_MAX = 350 * 1024 * 1024;

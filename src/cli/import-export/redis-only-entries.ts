@@ -1,8 +1,8 @@
 // Exports and imports the entries that only Redis clients can see: those in Redis databases 1 to 15, and
-// those with very long keys (`base/redis-key-encoding.ts`). The public `Cache` API rejects their keys, so
-// this file uses the client's low-level `ClientDriver`.
+// those with very long keys (`base/keys/redis-key-encoding.ts`). The public `Cache` API rejects their keys,
+// so this file uses the client's low-level `ClientDriver`.
 
-import { mayUseAllKeys } from "../../base/acl-grants.ts";
+import { mayUseAllKeys } from "../../base/connection/acl-grants.ts";
 import {
   clientKeyOf,
   DATABASE_COUNT,
@@ -10,14 +10,19 @@ import {
   databasePrefix,
   headOfKey,
   isShortenedKey,
-} from "../../base/redis-key-encoding.ts";
+} from "../../base/keys/redis-key-encoding.ts";
 import { listablePrefixes } from "../../client/api/acl-checks.ts";
 import { scanKeys } from "../../client/bulk/scatter-gather.ts";
 import type { CallLimits, ClientDriver } from "../../client/client-driver.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { bareValue } from "../../core/shared/entry-metadata.ts";
 import { IN_USE_VERSION } from "../../core/store/invalidation-table.ts";
-import { LONG_KEY_BYTES_MAX, longKeyIn, storedChangeOf, storedKeyOf } from "../../io/long-redis-keys.ts";
+import {
+  LONG_KEY_BYTES_MAX,
+  longKeyIn,
+  storedChangeOf,
+  storedKeyOf,
+} from "../../io/hashing/long-redis-keys.ts";
 import type { LineEntry } from "./jsonl-format.ts";
 
 /** Timeout for reading or writing one entry. It is long because the call may queue behind large values. */
@@ -38,8 +43,9 @@ export class RedisEntries {
   }
 
   /**
-   * Yields keys in their stored form (`base/redis-key-encoding.ts`), from every Redis database that the user
-   * may read. Only the first 256 characters are compared with `prefix`, so some keys may not match it fully.
+   * Yields keys in their stored form (`base/keys/redis-key-encoding.ts`), from every Redis database that the
+   * user may read. Only the first 256 characters are compared with `prefix`, so some keys may not match it
+   * fully.
    */
   async *storedKeys(prefix: string): AsyncGenerator<string> {
     const { grants, options } = this.#driver;

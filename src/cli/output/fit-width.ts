@@ -1,6 +1,6 @@
 // Fits tables and sentences into a terminal, which would otherwise wrap them within words and numbers.
 
-import { type Column, renderTable } from "../../base/text-table.ts";
+import { type Column, renderTable } from "../../base/text/text-table.ts";
 
 export interface Table {
   readonly columns: readonly Column[];

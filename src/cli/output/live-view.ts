@@ -1,8 +1,8 @@
 // Live output for `status --watch` and `cluster start`. On a terminal it redraws a block of lines in place.
 // Otherwise it prints the status as plain text each time the status changes.
 
-import { escapeExceptColours } from "../../base/escape-controls.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { escapeExceptColours } from "../../base/text/escape-controls.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 
 /** Milliseconds between redraws: short enough to show a failure promptly, long enough to read. */
 const REDRAW_MS = 500;

@@ -3,8 +3,14 @@
 // The members, their states and their shares of the ring come from the first node that answered. Keys, memory
 // and uptime come from each member's own status, if the member answered.
 
-import { formatCount, formatPercent, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
-import { formatBytes, formatDuration } from "../../base/units.ts";
+import {
+  formatCount,
+  formatPercent,
+  type Paint,
+  plainPaint,
+  renderTable,
+} from "../../base/text/text-table.ts";
+import { formatBytes, formatDuration } from "../../base/text/units.ts";
 import { describeCapacity, usableCapacity } from "../../core/ring/usable-capacity.ts";
 import type { MemberStatus, TrafficStatus } from "../../core/status.ts";
 import {

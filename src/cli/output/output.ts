@@ -2,8 +2,8 @@
 // honoured).
 
 import { styleText } from "node:util";
-import { escapeControls, escapeExceptColours, escapeWithinLines } from "../../base/escape-controls.ts";
-import { type Paint, plainPaint } from "../../base/text-table.ts";
+import { escapeControls, escapeExceptColours, escapeWithinLines } from "../../base/text/escape-controls.ts";
+import { type Paint, plainPaint } from "../../base/text/text-table.ts";
 import { isFlagSet } from "../env-flags.ts";
 
 export function printLine(text: string): void {

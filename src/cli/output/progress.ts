@@ -1,7 +1,7 @@
 // A progress line on stderr for long commands, shown only on a terminal.
 
-import { escapeControls } from "../../base/escape-controls.ts";
-import { monotonicMs } from "../../io/clock.ts";
+import { escapeControls } from "../../base/text/escape-controls.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
 import { widthOf } from "./fit-width.ts";
 
 /** Minimum time between redraws, so that the progress line stays readable. */

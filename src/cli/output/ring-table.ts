@@ -1,7 +1,7 @@
 // Renders the ring, and the plan for a ring change, as text tables. Pure.
 
-import { type Column, countOf, formatCount, formatPercent, renderTable } from "../../base/text-table.ts";
-import { formatBytes, formatDuration } from "../../base/units.ts";
+import { type Column, countOf, formatCount, formatPercent, renderTable } from "../../base/text/text-table.ts";
+import { formatBytes, formatDuration } from "../../base/text/units.ts";
 import { type Layout, lostCapacity, lostTolerance } from "../../core/ring/layout.ts";
 import { describeCapacity } from "../../core/ring/usable-capacity.ts";
 import type { ChangePlan, MemberPlan, RingShare } from "../planning/ring-plan.ts";

@@ -1,7 +1,7 @@
 // Finds weights that suit the members' memory. A weight sets only a member's first copies, and the others
 // depend on all members and zones, so candidates are compared on real rings. Pure.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import {
   type Layout,
   type LayoutMember,

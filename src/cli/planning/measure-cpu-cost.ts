@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { ClientTask } from "../../benchmarks/load/client-process.ts";
 import { fillKeys, measurePhases } from "../../benchmarks/load/fleet.ts";
 import { describeFailures } from "../../benchmarks/load/measurement.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { httpGet } from "../../local/node-http.ts";
 import type { CallCosts } from "./capacity.ts";

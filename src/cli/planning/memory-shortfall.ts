@@ -1,8 +1,8 @@
 // Estimates what will not fit in memory after a ring change. Pure.
 
 import type { MemberId } from "../../base/ids.ts";
-import { countOf, formatCount } from "../../base/text-table.ts";
-import { formatBytes } from "../../base/units.ts";
+import { countOf, formatCount } from "../../base/text/text-table.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { PINNED_SHARE_MAX, type StoreStats } from "../../core/store/store.ts";
 
 /** A store evicts from about this share of its budget, because it keeps segments free for compaction. */

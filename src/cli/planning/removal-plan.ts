@@ -1,8 +1,8 @@
 // Decides how `ringhold member remove` removes a member, and estimates how much data may be lost. Pure.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
-import { formatPercent } from "../../base/text-table.ts";
+import { formatPercent } from "../../base/text/text-table.ts";
 import { majorityOf } from "../../core/cluster/cluster-view.ts";
 import { countSlots } from "../../core/ring/count-slots.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";

@@ -1,7 +1,7 @@
 // Dry run of a ring change: builds the current and the new ring as nodes do, and compares them slot by slot.
 // Pure. Slot counts are exact. Key and byte counts are estimates, based on each node's average slot size.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { CopyPace } from "../../core/repair/slot-copy-job.ts";
 import { type LayoutChange, type LayoutMember, layoutOf, plannedRingOf } from "../../core/ring/layout.ts";

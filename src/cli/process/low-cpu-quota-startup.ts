@@ -1,7 +1,7 @@
 // Prepares a `ringhold node` process for a small CPU quota: sets V8's compiler flags and warms up the code. A
 // node that is embedded in an application skips this, because V8 flags would affect the whole application.
 
-import { monotonicMs } from "../../io/clock.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
 import { createLogger } from "../../server/observability/logger.ts";
 import type { CpuQuota } from "../../server/resources/cpu-quota.ts";
 import { checkNodeFlags, type NodeFlags } from "../node-options.ts";

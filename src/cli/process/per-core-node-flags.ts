@@ -6,7 +6,13 @@
 // listed in `--join` start at once. The others wait until one of those nodes is part of a cluster.
 
 import { join as joinPath } from "node:path";
-import { type Address, DEFAULT_PORT, formatAddress, PORT_MAX, parseAddress } from "../../base/address.ts";
+import {
+  type Address,
+  DEFAULT_PORT,
+  formatAddress,
+  PORT_MAX,
+  parseAddress,
+} from "../../base/connection/address.ts";
 import { advertisedAddress } from "../../server/links/listen.ts";
 import { UsageError } from "../errors.ts";
 import type { NodeFlags } from "../node-options.ts";

@@ -9,9 +9,9 @@ import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import spawnCommand from "cross-spawn";
-import { ignoreError } from "../../io/ignore-socket-error.ts";
-import { identifyProcess } from "../../io/os-process.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { ignoreError } from "../../io/network/ignore-socket-error.ts";
+import { identifyProcess } from "../../io/os/os-process.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
 const HAS_GROUPS = process.platform !== "win32";

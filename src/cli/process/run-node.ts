@@ -6,9 +6,9 @@
 // manager may signal it in addition to its supervisor.
 
 import type { NodeEvent } from "../../core/events.ts";
-import { readNow } from "../../io/clock.ts";
-import { identifyProcessAsync, processStateAsync } from "../../io/os-process.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { identifyProcessAsync, processStateAsync } from "../../io/os/os-process.ts";
+import { readNow } from "../../io/time/clock.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { onStopRequest } from "../../local/stop-request.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 import { cpuQuota } from "../../server/resources/cpu-quota.ts";

@@ -1,8 +1,8 @@
 // Handlers for SIGINT, SIGTERM and SIGHUP: graceful shutdown, or cleanup followed by immediate exit.
 
 import { constants } from "node:os";
-import { monotonicMs } from "../../io/clock.ts";
-import { exitBySignal } from "../../io/exit-by-signal.ts";
+import { exitBySignal } from "../../io/os/exit-by-signal.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
 import { QuietExit } from "../errors.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;

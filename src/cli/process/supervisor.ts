@@ -7,8 +7,8 @@
 //   the nodes notice (`supervisor-channel.ts`) and stop gracefully. Windows kills them with it.
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { monotonicMs } from "../../io/clock.ts";
-import { setTimeout, sleep } from "../../io/real-timers.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
+import { setTimeout, sleep } from "../../io/time/real-timers.ts";
 import { commandFile, nodeEnvironment } from "../../local/node-process.ts";
 import { stopMsMax } from "../../local/stop-processes.ts";
 import { requestStop } from "../../local/stop-request.ts";

@@ -8,7 +8,7 @@
 
 import { randomBytes } from "node:crypto";
 import { type Cache, connect } from "../../index.ts";
-import { unlessAborted } from "../../io/abort-signals.ts";
+import { unlessAborted } from "../../io/time/abort-signals.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 
 /** Rounds of warm-up calls. This is enough for V8's baseline compiler to compile the hot functions. */

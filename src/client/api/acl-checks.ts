@@ -7,7 +7,7 @@ import {
   hasGrantedPrefix,
   mayUse,
   mayUseKey,
-} from "../../base/acl-grants.ts";
+} from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
 
 export interface Caller {

@@ -1,10 +1,10 @@
 // Option types and argument validation. Arguments are checked before anything is sent, so a call with a bad
 // argument changes nothing. Each error names the argument, the expected value and the received one.
 
-import { nearestName } from "../../base/did-you-mean.ts";
 import { CacheError } from "../../base/errors.ts";
-import { databaseOf, isReservedKey } from "../../base/redis-key-encoding.ts";
-import { parseDurationMs } from "../../base/units.ts";
+import { databaseOf, isReservedKey } from "../../base/keys/redis-key-encoding.ts";
+import { nearestName } from "../../base/text/did-you-mean.ts";
+import { parseDurationMs } from "../../base/text/units.ts";
 import {
   type Condition,
   READ_MODES,

@@ -1,12 +1,12 @@
 // The calls of `Cache` that read. `cache.ts` documents them.
 
-import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import { ON_HIT, type TracedLoader } from "../../base/traced-calls.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/shared/entry-metadata.ts";
-import { unlessAborted } from "../../io/abort-signals.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { unlessAborted } from "../../io/time/abort-signals.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import { readMany } from "../bulk/bulk-operations.ts";
 import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
 import type { ClientDriver } from "../client-driver.ts";

@@ -1,8 +1,8 @@
 // The public `Cache` API and its documentation. Reads are implemented in `cache-reads.ts` and writes in
 // `cache-writes.ts`. Routing, failover and deadlines are in `client-core.ts`.
 
-import { slotOfKey } from "../../base/hash.ts";
-import { LOCK_PREFIX } from "../../base/lock-format.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { LOCK_PREFIX } from "../../base/keys/lock-format.ts";
 import { TRACED_CALLS } from "../../base/traced-calls.ts";
 import type { CollectionKind } from "../../core/collections/collection-format.ts";
 import type { ClientDriver } from "../client-driver.ts";

@@ -3,7 +3,7 @@
 
 import type { Applied } from "../../base/errors.ts";
 import type { Want } from "../../core/messages/requests.ts";
-import { nextTurn } from "../../io/real-timers.ts";
+import { nextTurn } from "../../io/time/real-timers.ts";
 import type { BulkLimits } from "../bulk/bulk-concurrency.ts";
 import type { CallLimits, ClientDriver } from "../client-driver.ts";
 import { amended, closedError } from "../driver/call-errors.ts";

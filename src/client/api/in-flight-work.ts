@@ -1,7 +1,7 @@
 // Tracks multi-step work that `close` waits for: `getOrSet` loads, background refreshes and transactions.
 // This work runs application code, which may hang, so the wait is bounded.
 
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 
 /** How long `close` waits for tracked work. Shorter than the ten seconds that a container gets to stop. */
 const DRAIN_MS_MAX = 5_000;

@@ -4,7 +4,7 @@
 // is rounded once instead of at each step, and the last caller gets exactly the stored value.
 
 import type { CacheError } from "../../base/errors.ts";
-import { queueMicrotask } from "../../io/real-timers.ts";
+import { queueMicrotask } from "../../io/time/real-timers.ts";
 import type { CallRequest } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 

@@ -2,19 +2,19 @@
 // with defaults and validation.
 
 import { types } from "node:util";
-import { SEEDS_MAX } from "../../base/address.ts";
-import { type ClusterUrl, parseClusterUrl } from "../../base/cluster-url.ts";
+import { SEEDS_MAX } from "../../base/connection/address.ts";
+import { type ClusterUrl, parseClusterUrl } from "../../base/connection/cluster-url.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
-import { shortenName } from "../../base/shorten-name.ts";
-import { parseBytes, parseDurationMs } from "../../base/units.ts";
+import { shortenName } from "../../base/text/shorten-name.ts";
+import { parseBytes, parseDurationMs } from "../../base/text/units.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
 import { CALL_TIMEOUT_MS } from "../../core/shared/failover-timing.ts";
-import { SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
-import type { TlsOptions } from "../../io/link.ts";
-import { isPem } from "../../io/pem.ts";
-import { requireChannelBinding } from "../../io/tls-channel-binding.ts";
+import type { TlsOptions } from "../../io/links/link.ts";
+import { SECRETS_MAX, type SecretList } from "../../io/security/auth-proofs.ts";
+import { isPem } from "../../io/security/pem.ts";
+import { requireChannelBinding } from "../../io/security/tls-channel-binding.ts";
 import { type KeepPlan, NO_KEEP, resolveKeep } from "../load/options.ts";
 import type { NearOptions } from "../near/near-cache.ts";
 import { READ_FROM, type ReadFrom } from "../state-machine-types.ts";

@@ -14,7 +14,7 @@ import {
   withAttributes,
 } from "../../core/shared/entry-attributes.ts";
 import { bareValue, freshUntil } from "../../core/shared/entry-metadata.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import { amended } from "../driver/call-errors.ts";
 import { checkTagCount, type KeepPlan } from "../load/options.ts";
 import type { KeepOptions } from "./arguments.ts";

@@ -7,7 +7,7 @@
 // An explicit timeout covers the whole call. Otherwise an idle timeout applies: each success extends the
 // deadline of the calls in flight.
 
-import { allowManyListeners } from "../../io/abort-signals.ts";
+import { allowManyListeners } from "../../io/time/abort-signals.ts";
 import type { ClientDriver } from "../client-driver.ts";
 import type { CallRequest, GetOptions } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";

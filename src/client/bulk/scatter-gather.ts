@@ -8,7 +8,7 @@ import { SCAN_KEYS_MAX } from "../../core/messages/limits.ts";
 import { inKeyOrder, isHashCursor } from "../../core/read/hash-cursor.ts";
 import { ScanCursor, type ScanStep } from "../../core/read/scan-cursor.ts";
 import { type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import type { CallLimits, ClientDriver } from "../client-driver.ts";
 import { describeFailures } from "../requests/call.ts";
 import { addressOf, clientRouting } from "./scan-routing.ts";

@@ -15,9 +15,9 @@
 // 2. A link that is up, not resting, and silent for its `silenceMsMax` is dropped.
 // 3. Only persistent links are dialled without a call that needs them.
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import { compareIds } from "../../base/ids.ts";
-import type { Prng } from "../../base/prng.ts";
-import { interned } from "../../base/string-interning.ts";
+import { interned } from "../../base/text/string-interning.ts";
 import type { Pong } from "../../core/messages/replies.ts";
 import { HEARTBEAT_MS, RECONNECT_SILENCE_MS } from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";

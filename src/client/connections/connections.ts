@@ -4,15 +4,15 @@
 // Invariant: nothing is reported about a connection after it was dropped.
 
 import { randomInt } from "node:crypto";
-import type { Grants } from "../../base/acl-grants.ts";
+import type { Grants } from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { ClientReply } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
-import type { SecretList } from "../../io/auth-proofs.ts";
-import { clientIdentity, type DialOptions, type Link, type LinkHandlers } from "../../io/link.ts";
-import { refusalDelayMs } from "../../io/link-dial.ts";
-import { queueMicrotask, sleep } from "../../io/real-timers.ts";
+import { clientIdentity, type DialOptions, type Link, type LinkHandlers } from "../../io/links/link.ts";
+import { refusalDelayMs } from "../../io/links/link-dial.ts";
+import type { SecretList } from "../../io/security/auth-proofs.ts";
+import { queueMicrotask, sleep } from "../../io/time/real-timers.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
 import { CLIENT_TIMING } from "../requests/timeouts-and-limits.ts";

@@ -2,8 +2,8 @@
 // zone, or elsewhere.
 
 import { hostname } from "node:os";
-import { isLoopbackHost, parseAddress } from "../../base/address.ts";
-import { localAddresses } from "../../io/local-addresses.ts";
+import { isLoopbackHost, parseAddress } from "../../base/connection/address.ts";
+import { localAddresses } from "../../io/network/local-addresses.ts";
 import type { DistanceOf } from "../requests/router.ts";
 
 const DISTANCES = { process: 0, machine: 1, zone: 2, elsewhere: 3 } as const;

@@ -13,7 +13,7 @@
 // Member health is taken only from nodes that see a majority of the members alive. Any other node is probably
 // cut off itself. Trusting its report would send reads to that node, whose data is stale.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import type { Topology, TopologyMember, TopologyUpdate } from "../../core/messages/replies.ts";

@@ -6,8 +6,8 @@
 // its timeout gets the whole of it again.
 
 import type { Now } from "../../core/state-machine.ts";
-import { readNow } from "../../io/clock.ts";
-import { queueMicrotask, setImmediate } from "../../io/real-timers.ts";
+import { readNow } from "../../io/time/clock.ts";
+import { queueMicrotask, setImmediate } from "../../io/time/real-timers.ts";
 import { IncrementCoalescer, type IncrementRequest, type StartCall } from "../api/increment-coalescer.ts";
 import type { ClientCore } from "../client-core.ts";
 import { GROUP_READS_MAX } from "../requests/read-group.ts";

@@ -11,8 +11,8 @@
 import { assertNever } from "../../base/assert.ts";
 import type { ClientReply } from "../../core/messages/replies.ts";
 import type { Now } from "../../core/state-machine.ts";
-import { readNow } from "../../io/clock.ts";
-import type { TickScheduler } from "../../io/tick-scheduler.ts";
+import { readNow } from "../../io/time/clock.ts";
+import type { TickScheduler } from "../../io/time/tick-scheduler.ts";
 import type { ClientCore } from "../client-core.ts";
 import type { Connections } from "../connections/connections.ts";
 import type { StartGate } from "../events/start-gate.ts";

@@ -1,10 +1,10 @@
 // A client's first connection to the cluster: waits until the client is ready or, with the option `lazy`,
 // connects in the background. Also reports credentials that the nodes have refused from the start.
 
-import { adviceForProgram, START_ADVICE } from "../../base/connection-error-advice.ts";
+import { adviceForProgram, START_ADVICE } from "../../base/connection/connection-error-advice.ts";
 import { CacheError } from "../../base/errors.ts";
-import { readNow } from "../../io/clock.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { readNow } from "../../io/time/clock.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { NO_ANSWER_YET } from "../connections/connection-pool.ts";

@@ -2,9 +2,9 @@
 // tracks when the client is idle. The core's own state of a call is in requests/call-table.ts.
 
 import { CacheError } from "../../base/errors.ts";
-import { NumberMap } from "../../base/number-map.ts";
-import { setImmediate } from "../../io/real-timers.ts";
-import type { TickScheduler } from "../../io/tick-scheduler.ts";
+import { NumberMap } from "../../base/structures/number-map.ts";
+import { setImmediate } from "../../io/time/real-timers.ts";
+import type { TickScheduler } from "../../io/time/tick-scheduler.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 import { amended, withRetryAfter } from "./call-errors.ts";
 import type { FirstConnection } from "./first-connection.ts";

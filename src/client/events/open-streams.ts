@@ -4,7 +4,7 @@
 import { CacheError } from "../../base/errors.ts";
 import { type Addressee, FOLLOWER_TICK_MS, type Poll } from "../../core/feeds/cluster-subscription.ts";
 import type { FeedItem, PollReply, Topic } from "../../core/messages/subscriptions.ts";
-import { clearInterval, setInterval } from "../../io/real-timers.ts";
+import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
 import type { CallOptions } from "../api/arguments.ts";
 import type { ClientDriver } from "../client-driver.ts";
 import { NO_ANSWER_YET } from "../connections/connection-pool.ts";

@@ -4,8 +4,8 @@
 import { CacheError } from "../../base/errors.ts";
 import { ClusterSubscription, type FollowerPorts } from "../../core/feeds/cluster-subscription.ts";
 import { type FeedItem, GAP, type Topic } from "../../core/messages/subscriptions.ts";
-import { allowManyListeners } from "../../io/abort-signals.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { allowManyListeners } from "../../io/time/abort-signals.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import {
   appendEvents,
   BufferedStream,

@@ -8,7 +8,7 @@
 
 import type { Topic } from "../../core/messages/subscriptions.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { CallRequest, ClientInput } from "../state-machine-types.ts";
 
 /** A `watch` or `subscribe` stream that is not yet registered with the nodes. */

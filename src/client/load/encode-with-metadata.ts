@@ -1,6 +1,6 @@
 // Encodes a value with its entry metadata, such as tags and the stale-while-revalidate period.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import { type Metadata, withMetadata } from "../../core/shared/entry-metadata.ts";
 import { type EncodedValue, encodeValue } from "../values/value-codec.ts";
 import { checkTagCount, type KeepPlan, NO_KEEP } from "./options.ts";

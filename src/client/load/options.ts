@@ -2,7 +2,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { shareAcrossCopies } from "../../base/shared-class.ts";
-import { parseDurationMs } from "../../base/units.ts";
+import { parseDurationMs } from "../../base/text/units.ts";
 import { TAG_BYTES_MAX, TAGS_MAX } from "../../core/shared/entry-metadata.ts";
 import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
 import {

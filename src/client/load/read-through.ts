@@ -8,7 +8,7 @@
 // the right to load it (a load lease).
 
 import { CacheError } from "../../base/errors.ts";
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import {
   freshUntil,
@@ -16,8 +16,8 @@ import {
   isNegativeOrPlaceholder,
   loadMsOf,
 } from "../../core/shared/entry-metadata.ts";
-import { unlessAborted } from "../../io/abort-signals.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { unlessAborted } from "../../io/time/abort-signals.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { traceFailure } from "../api/diagnostics.ts";
 import type { ClientDriver } from "../client-driver.ts";
 import { closedError } from "../driver/call-errors.ts";

@@ -1,6 +1,6 @@
 // Single-flight: one fetch of a value, shared by all callers in this process that want it.
 
-import { allowManyListeners } from "../../io/abort-signals.ts";
+import { allowManyListeners } from "../../io/time/abort-signals.ts";
 import type { Copy, LoadPlan } from "./loader-types.ts";
 
 interface Caller {

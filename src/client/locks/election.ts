@@ -1,7 +1,7 @@
 // Leader election on top of a distributed lock: the leader is the holder of the lock of that name.
 
 import { CacheError } from "../../base/errors.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import type { Lock, SendLockRequest } from "./lock.ts";
 import type { LockAnswer } from "./lock-machine.ts";
 import { goneAfterMs } from "./lock-state.ts";

@@ -3,7 +3,7 @@
 
 import { assertNever } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { LOCK_KEPT_MS, withMetadata } from "../../core/shared/entry-metadata.ts";

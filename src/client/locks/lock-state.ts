@@ -10,7 +10,7 @@
 // too late; fencing tokens let storage reject its writes. Wall clocks are used only to guess whether a lock
 // is abandoned and worth watching (`seemsAbandoned`).
 
-import { hasLockFields } from "../../base/lock-format.ts";
+import { hasLockFields } from "../../base/keys/lock-format.ts";
 
 export interface LockState {
   /** The ID of the call that holds the lock, or to which it was handed over. */

@@ -1,8 +1,8 @@
 // The public `Lock` class, and the code that runs a lock's state machine (`lock-machine.ts`).
 
 import { CacheError } from "../../base/errors.ts";
-import { monotonicMs } from "../../io/clock.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import {
   type LockAnswer,
   LockMachine,

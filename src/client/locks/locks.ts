@@ -3,9 +3,9 @@
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
-import { allowManyListeners } from "../../io/abort-signals.ts";
-import { preciseWallMs } from "../../io/clock.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { allowManyListeners } from "../../io/time/abort-signals.ts";
+import { preciseWallMs } from "../../io/time/clock.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { TIMER_MS_MAX } from "../api/arguments.ts";
 import { PerKeyWaitQueues } from "../api/per-key-wait-queues.ts";
 import type { ClientDriver } from "../client-driver.ts";

@@ -5,7 +5,7 @@ import { CacheError } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
 import type { PackedKeys } from "../../core/eviction/packed-keys.ts";
 import type { InvalidatedNames } from "../../core/messages/replies.ts";
-import { clearInterval, setInterval } from "../../io/real-timers.ts";
+import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
 import type { CallRequest } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 import { ChangeLogCursors } from "./change-log-cursors.ts";

@@ -1,7 +1,7 @@
 // Creates a client's near (in-process) cache, and starts polling the nodes for keys that have changed.
 
-import { type Hashes, slotOfKey } from "../../base/hash.ts";
-import { fastMonotonicMs, monotonicMs } from "../../io/clock.ts";
+import { type Hashes, slotOfKey } from "../../base/hashing/hash.ts";
+import { fastMonotonicMs, monotonicMs } from "../../io/time/clock.ts";
 import type { ClientCore } from "../client-core.ts";
 import { InvalidationPoller, type InvalidationPollerPorts } from "./invalidation-poller.ts";
 import { NearCache, type NearOptions } from "./near-cache.ts";

@@ -11,8 +11,8 @@
 // Scan resistance: once half full, the cache admits a key only on its second read.
 
 import { LRUCache } from "lru-cache";
-import { slotOfKey } from "../../base/hash.ts";
-import { NumberMap } from "../../base/number-map.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { NumberMap } from "../../base/structures/number-map.ts";
 import { PackedKeys } from "../../core/eviction/packed-keys.ts";
 import type { GetReply, InvalidatedNames } from "../../core/messages/replies.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";

@@ -12,9 +12,9 @@
 //    accepts an attempt of any size. Further calls wait in the link's queue. Long polls (lock and load waits)
 //    are not counted, or they would block calls that the node could answer at once. Nodes limit long polls.
 
-import { slotOfKey } from "../../base/hash.ts";
-import type { IdTable } from "../../base/id-table.ts";
-import type { TimerWheel } from "../../base/timer-wheel.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import type { IdTable } from "../../base/structures/id-table.ts";
+import type { TimerWheel } from "../../base/time/timer-wheel.ts";
 import { COUNTER_EXPIRY, HASH_ORDER, PATCHES } from "../../core/messages/capabilities.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";

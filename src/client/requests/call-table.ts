@@ -2,11 +2,11 @@
 // call goes.
 
 import { CacheError } from "../../base/errors.ts";
-import { slotOfKey } from "../../base/hash.ts";
-import { IdTable } from "../../base/id-table.ts";
-import { NumberMap } from "../../base/number-map.ts";
-import type { Prng } from "../../base/prng.ts";
-import { TimerWheel } from "../../base/timer-wheel.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
+import { IdTable } from "../../base/structures/id-table.ts";
+import { NumberMap } from "../../base/structures/number-map.ts";
+import { TimerWheel } from "../../base/time/timer-wheel.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";

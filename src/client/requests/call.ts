@@ -10,9 +10,9 @@ import {
   type CacheErrorOptions,
   cacheErrorWithoutStack,
 } from "../../base/errors.ts";
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
-import type { Alarmed } from "../../base/timer-wheel.ts";
+import type { Alarmed } from "../../base/time/timer-wheel.ts";
 import { capabilityOfChange } from "../../core/compatibility/write-requirements.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest, ProxyRequest } from "../../core/messages/requests.ts";

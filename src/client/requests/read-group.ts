@@ -6,7 +6,7 @@
 //
 // Invariant: a read is pending in exactly one batch, or is a separate call, or has ended.
 
-import type { Alarmed } from "../../base/timer-wheel.ts";
+import type { Alarmed } from "../../base/time/timer-wheel.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 import type { GetOptions } from "../state-machine-types.ts";
 

@@ -6,8 +6,8 @@
 //
 // Keys are tracked by hash in a fixed-size table. A collision only makes a read skip the nearest replica.
 
-import { slotOfKey } from "../../base/hash.ts";
-import { NumberMap } from "../../base/number-map.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { NumberMap } from "../../base/structures/number-map.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import type { CallRequest } from "../state-machine-types.ts";
 

@@ -12,8 +12,8 @@
 // 4. Hedging sends a read to a second replica before its attempt times out, and does not affect that attempt.
 
 import { CacheError } from "../../base/errors.ts";
-import type { Prng } from "../../base/prng.ts";
-import type { TimerWheel } from "../../base/timer-wheel.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
+import type { TimerWheel } from "../../base/time/timer-wheel.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import { PATIENCE_MS, STALL_MS } from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";

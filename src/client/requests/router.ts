@@ -9,8 +9,8 @@
 // flight. This spreads load and avoids herding (Mitzenmacher, "The power of two choices", 2001). With
 // `readFrom: "nearest"` the choice is first made among the nearest healthy replicas.
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import type { Prng } from "../../base/prng.ts";
 import type { TopologyMember } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";

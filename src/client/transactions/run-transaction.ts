@@ -5,12 +5,12 @@
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
-import { formatBytes } from "../../base/units.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import type { TransactionItem } from "../../core/messages/values.ts";
 import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
-import { unlessAborted } from "../../io/abort-signals.ts";
-import { clearTimeout, setTimeout, sleep } from "../../io/real-timers.ts";
+import { unlessAborted } from "../../io/time/abort-signals.ts";
+import { clearTimeout, setTimeout, sleep } from "../../io/time/real-timers.ts";
 import type { PerKeyWaitQueues, Ticket } from "../api/per-key-wait-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 

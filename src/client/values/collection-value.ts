@@ -13,7 +13,7 @@ import {
   scorePayload,
 } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
-import { wallMs } from "../../io/clock.ts";
+import { wallMs } from "../../io/time/clock.ts";
 import { undecodable } from "./full-msgpack-codec.ts";
 import { isWellFormed } from "./validate-value.ts";
 

@@ -6,7 +6,7 @@
 
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
-import { formatBytes } from "../../base/units.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { collectionKindOf, fieldPayload } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
 import { bareValue, hasMetadata } from "../../core/shared/entry-metadata.ts";

@@ -17,7 +17,7 @@
 //
 // A collection's *outline* is its value up to the first record: the entry metadata and this header.
 
-import { mix32 } from "../../base/hash.ts";
+import { mix32 } from "../../base/hashing/hash.ts";
 import { type Content, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
 import { bareValue, metadataBytesOf } from "../shared/entry-metadata.ts";
 

@@ -5,7 +5,7 @@
 // A selection is encoded as records (`collection-format.ts`): one with its type and numbers, then its
 // operands. A result is a header of layout 3, its `position` (a double), and a collection of what was found.
 
-import { mix32 } from "../../base/hash.ts";
+import { mix32 } from "../../base/hashing/hash.ts";
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import { Collection } from "./collection.ts";
 import {

@@ -5,7 +5,7 @@
 // Notifications only reduce polling. This node's copy of the entry may be outdated, so a notified client
 // still checks the lock. Clients also poll occasionally, because this node may fail or learn of a write late.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { AwaitRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";

@@ -1,7 +1,7 @@
 // Backward compatibility: strips entry metadata (such as tags) from messages to older nodes and clients,
 // which would take it for part of the value, and adapts key scans and the change log to them.
 
-import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import { DATABASES, FOLLOW_RULES, HASH_ORDER, LOADS } from "../messages/capabilities.ts";
 import type { Message } from "../messages/message.ts";
 import type { FollowReply, GetReply, ScanReply } from "../messages/replies.ts";

@@ -2,7 +2,7 @@
 // compare-and-set, so that it cannot overwrite a write made during the load. A missing key has no version to
 // compare, so the node first stores a placeholder under the key.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { PlaceholderResult } from "../loading/load-leases.ts";
 import { NO_DEADLINE } from "../messages/special-values.ts";

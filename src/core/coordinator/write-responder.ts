@@ -1,7 +1,7 @@
 // Replies to the writes that this node coordinates. A client's retry that arrives while an earlier attempt is
 // in flight here does not run: it waits for the result of that attempt.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { BEGUN_UNKNOWN } from "../messages/special-values.ts";

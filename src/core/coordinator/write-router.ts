@@ -29,7 +29,7 @@
 //
 // A write passes `write-validator.ts`, this file, `write-responder.ts` and `write-runner.ts`, in that order.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";

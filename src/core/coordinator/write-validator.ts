@@ -1,7 +1,7 @@
 // The checks that a write must pass before it is routed. A rejected write has had no effect on this node.
 
 import type { ErrorCode } from "../../base/errors.ts";
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import { WRITE_REQUIREMENTS } from "../compatibility/write-requirements.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { isFromAhead, isTooLate } from "../quorum/deadlines.ts";

@@ -14,7 +14,7 @@
 // 3. A member may be healthy but unreachable from here, and keep acknowledging writes that the follower never
 //    sees. So the follower keeps probing such a member, and reports a gap each time that a probe fails.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
 import {
   type FeedItem,

@@ -16,9 +16,9 @@
 // Rejected alternative: reusing the near cache's change log. It has only key hashes, and every subscriber
 // would have to scan the changes of all keys.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { isShortenedKey } from "../../base/redis-key-encoding.ts";
+import { isShortenedKey } from "../../base/keys/redis-key-encoding.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { collectionKindOf, packRecords } from "../collections/collection-format.ts";

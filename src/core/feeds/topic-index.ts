@@ -1,7 +1,7 @@
 // Finds the subscriptions (feeds) that match a key or a pub/sub channel. A lookup costs one map access for
 // the name, plus one for each distinct prefix length, however many subscriptions there are.
 
-import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import type { Topic } from "../messages/subscriptions.ts";
 import { isRecordKey } from "../store/entry.ts";
 

@@ -4,7 +4,7 @@
 // Once another database is in use, the node therefore runs `clear` as an invalidation of the empty prefix,
 // which covers only database 0. The node makes this choice because older clients do not know of databases.
 
-import { isDatabasePrefix } from "../../base/redis-key-encoding.ts";
+import { isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import { DATABASES } from "../messages/capabilities.ts";
 import type {

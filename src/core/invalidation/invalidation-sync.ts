@@ -7,7 +7,7 @@
 // If a rule was retired before the peer confirmed it, the peer is told to run anti-entropy, which brings it
 // the rule's tombstones (`store/invalidation-table.ts`).
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import { allSlots, type MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";

@@ -4,11 +4,11 @@
 // The cluster ID (`genesisId`) keeps clusters of the same name apart. It changes only when the node abandons
 // a cluster that has died, lost its majority or given way to another (`recovery/`).
 
-import { isRestarted, successorId } from "../../base/cluster-id.ts";
-import type { Hashes } from "../../base/hash.ts";
+import { isRestarted, successorId } from "../../base/connection/cluster-id.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
-import type { Prng } from "../../base/prng.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import { BootstrapElection } from "../membership/bootstrap-election.ts";

@@ -3,7 +3,7 @@
 // A majority of the listed machines must answer, so the two sides of a partition cannot both found a cluster.
 // Machines are counted, not nodes: more processes on one side do not make it a majority.
 
-import { hostOf } from "../../base/address.ts";
+import { hostOf } from "../../base/connection/address.ts";
 import type { DiscoveryResult, ListedAddress } from "../state-machine.ts";
 
 /** Whether nodes answered on most listed machines or, if all seeds are on one machine, at most addresses. */

@@ -9,7 +9,7 @@
 // until it has been compared with enough other replicas (repair/replica-warm-up.ts). Anti-entropy later
 // compares the slot with the remaining replicas.
 
-import { familyOf, restartedId } from "../../base/cluster-id.ts";
+import { familyOf, restartedId } from "../../base/connection/cluster-id.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { isSnapshotTrusted } from "../replica/copy-trust-rules.ts";

@@ -1,7 +1,7 @@
 // The rings that follow from the member records: the current one, its predecessors and the planned next one.
 // The same records give the same rings on every node.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { isInRing, type MemberRecord } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";

@@ -1,8 +1,8 @@
 // How this node's membership protocol starts, and starts again: to found or find a cluster, after an
 // eviction, or because another process has its name. Each boot has a generation, seeds and a place.
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import { mark } from "../../base/marks.ts";
-import type { Prng } from "../../base/prng.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";

@@ -4,7 +4,7 @@
 // or lost queue never gives a lock two holders. Each request says when its client first asked for the lock,
 // and the queue is sorted by that time. So if this node fails, waiters keep their order on another node.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { QueueReply } from "../messages/replies.ts";
 import type { QueueRequest } from "../messages/requests.ts";

@@ -31,7 +31,7 @@
 // a load balancer that picks a different node each time. A node that the name does not list waits for
 // `UNLISTED_SETTLE_MS`, longer than name servers usually lag.
 
-import { hostOf, isIpAddress, isLoopbackHost } from "../../base/address.ts";
+import { hostOf, isIpAddress, isLoopbackHost } from "../../base/connection/address.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { DiscoveryResult, NodeIdentity } from "../state-machine.ts";
 

@@ -13,8 +13,8 @@
 // overlap. A node without a cluster tells the operator so at growing intervals.
 // Source: serf's reconnect, ringpop's partition healing (docs/partitions.md).
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import type { MemberId } from "../../base/ids.ts";
-import type { Prng } from "../../base/prng.ts";
 import type { DiscoveryResult, NodeIdentity } from "../state-machine.ts";
 import { mayResolveToMany } from "./bootstrap-election.ts";
 

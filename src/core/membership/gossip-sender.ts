@@ -1,8 +1,8 @@
 // Dissemination: updates piggybacked on every message (SWIM), gossip rounds in between, urgent updates sent
 // to all peers at once, and full syncs of the whole table.
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import type { MemberId } from "../../base/ids.ts";
-import type { Prng } from "../../base/prng.ts";
 import type { GossipMessage, MemberRecord, Sync, Update } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import type { Effect, Now } from "../state-machine.ts";

@@ -5,8 +5,8 @@
 // otherwise harmless. So such members are asked for a full sync, one at a time, at eight times the normal
 // rate.
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import type { RingId } from "../../base/ids.ts";
-import type { Prng } from "../../base/prng.ts";
 import { isInRing } from "../messages/members.ts";
 import type { Member, MemberTable } from "./member-table.ts";
 

@@ -1,8 +1,8 @@
 // Evicts members from the ring, when the rules of member-eviction-guard.ts allow it or an operator asks. A
 // dead member is normally first marked `condemned`, and evicted once its slots' new replicas have the data.
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
-import type { Prng } from "../../base/prng.ts";
 import { configuredPlace, isInRing } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import { type GossipSender, type Step, updateOf } from "./gossip-sender.ts";

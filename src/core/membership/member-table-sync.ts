@@ -1,7 +1,7 @@
 // Schedules full syncs, in which two nodes exchange their whole member tables to repair what gossip missed.
 // They run periodically with a random member, sooner with lagging members, and at once with unknown senders.
 
-import type { Prng } from "../../base/prng.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
 import type { MembershipOptions } from "../options.ts";
 import type { Correspondent, GossipSender, Step } from "./gossip-sender.ts";
 import type { LaggingMembers } from "./lagging-members.ts";

@@ -2,8 +2,8 @@
 // gossiped, such as when each member was last heard from. Lists are always sorted by ID, so that a random
 // pick from them is reproducible with the same seed.
 
-import { isSameMachine } from "../../base/address.ts";
 import { assert } from "../../base/assert.ts";
+import { isSameMachine } from "../../base/connection/address.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import { MEMBERS_MAX } from "../messages/limits.ts";
 import type { MemberRecord } from "../messages/members.ts";

@@ -18,9 +18,9 @@
 //    suspects no others.
 // 3. Time during which this node was stalled never counts against another member.
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
-import type { Prng } from "../../base/prng.ts";
 import {
   configuredPlace,
   type GossipMessage,

@@ -14,8 +14,8 @@
 // 3. A helper always answers: with an ack when it got one, or else with a nack at 80 % of the timeout. If
 //    helpers send neither, this node is probably the one that is cut off.
 
+import type { Prng } from "../../base/hashing/prng.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
-import type { Prng } from "../../base/prng.ts";
 import type { MembershipOptions } from "../options.ts";
 
 /** The most concurrent indirect probes for other members. Further requests get no ack or nack. */

@@ -65,7 +65,7 @@ export const MERGE = "merge";
 
 /**
  * The node supports Redis databases 1 to 15 and very long Redis keys. Both are stored under specially encoded
- * keys (`base/redis-key-encoding.ts`).
+ * keys (`base/keys/redis-key-encoding.ts`).
  */
 export const DATABASES = "databases";
 

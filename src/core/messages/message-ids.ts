@@ -4,7 +4,7 @@
 // The first id is random. Otherwise a restarted node would reuse its previous process's ids, and could
 // mistake a late answer to that process for an acknowledgement.
 
-import type { Prng } from "../../base/prng.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
 
 const ID_MAX = 0xffff_ffff;
 

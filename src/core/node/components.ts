@@ -1,7 +1,7 @@
 // The components of a node's core, grouped by feature. `create-components.ts` wires them together.
 
-import type { Hashes } from "../../base/hash.ts";
-import type { Prng } from "../../base/prng.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";

@@ -4,7 +4,7 @@
 // against rules that only a broken or hostile node breaks (faulty-peer-quarantine.ts). Any message marks its
 // sender as reachable (heartbeats.ts). If a sender uses another ring, the two nodes exchange member tables.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";

@@ -3,8 +3,8 @@
 // tells them about lost members and new rings.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { NumberMap } from "../../base/number-map.ts";
-import { type Alarmed, TimerWheel } from "../../base/timer-wheel.ts";
+import { NumberMap } from "../../base/structures/number-map.ts";
+import { type Alarmed, TimerWheel } from "../../base/time/timer-wheel.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";

@@ -11,7 +11,7 @@
 // lower than the ballot, so the majority now rejects it. A caller that asks about an operation learns whether
 // it was applied (`detect-applied-retry.ts`).
 
-import { mix32 } from "../../base/hash.ts";
+import { mix32 } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";

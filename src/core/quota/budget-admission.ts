@@ -2,8 +2,8 @@
 // judges by its own store. It checks a whole commit before the first key is prepared, and each key's
 // coordinator checks that key again: it may have less room, or other commits may have taken the room since.
 
-import { slotOfKey } from "../../base/hash.ts";
-import { formatBytes } from "../../base/units.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { INTENT_HEADER_BYTES } from "../replica/write-intents.ts";

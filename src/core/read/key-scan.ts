@@ -1,11 +1,11 @@
 // Key scans over whole hash slots, which one replica answers from its own copy. A scan covers only one of the
-// Redis numbered databases. The scan's key prefix determines which (`base/redis-key-encoding.ts`).
+// Redis numbered databases. The scan's key prefix determines which (`base/keys/redis-key-encoding.ts`).
 //
 // The request's cursor selects the order within a slot (`hash-cursor.ts`). Key order, which releases up to
 // 0.4.0 rely on, has to list and sort the whole slot for each reply.
 
 import type { Slot } from "../../base/ids.ts";
-import { databaseOf } from "../../base/redis-key-encoding.ts";
+import { databaseOf } from "../../base/keys/redis-key-encoding.ts";
 import type { ScanReply } from "../messages/replies.ts";
 import type { ScanRequest } from "../messages/requests.ts";
 import { isExpired, isRecordKey } from "../store/entry.ts";

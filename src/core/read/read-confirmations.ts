@@ -9,7 +9,7 @@
 //    the local copy. A quorum read of the same replicas would return that copy.
 // 3. Every other outcome leaves the read to `quorum-read.ts`, which handles differences and silence.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { VERSION_QUERIES } from "../messages/capabilities.ts";

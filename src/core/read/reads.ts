@@ -3,7 +3,7 @@
 // A read is answered from the local copy if `quorum/local-copy.ts` allows that for its mode. Otherwise a
 // replica has its copy confirmed (`read-confirmations.ts`), or reads the entry (`quorum-read.ts`).
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
 import { ReadRepairQueue } from "../eviction/read-repair-queue.ts";

@@ -7,8 +7,8 @@
 //
 // Counts cannot be merged in that way, so a slot is always counted on one replica.
 
-import { batchesOf } from "../../base/batch-by-destination.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { batchesOf } from "../../base/structures/batch-by-destination.ts";
 import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
 

@@ -7,7 +7,7 @@
 // 2. Before the node joins, the winner empties the slots that the node's side changed while both clusters
 //    existed, because the winner's entries there may be stale. It loses nothing else.
 
-import { areRivals, foundedMsOf, isRecovered, isSameSplit } from "../../base/cluster-id.ts";
+import { areRivals, foundedMsOf, isRecovered, isSameSplit } from "../../base/connection/cluster-id.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";
 import { MERGE, RECOVERY } from "../messages/capabilities.ts";

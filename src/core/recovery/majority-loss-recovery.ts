@@ -8,7 +8,7 @@
 // The founder keeps only slots of which it holds every acknowledged write: those with one or two replicas,
 // where each write needs them all. All other slots are emptied (`replica/clear-after-majority-loss.ts`).
 
-import { isSameMachine } from "../../base/address.ts";
+import { isSameMachine } from "../../base/connection/address.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";

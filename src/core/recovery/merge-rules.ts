@@ -9,7 +9,7 @@
 //
 // Ages are durations on monotonic clocks, handed from member to member. No wall clock is compared.
 
-import { areRivals, outranks } from "../../base/cluster-id.ts";
+import { areRivals, outranks } from "../../base/connection/cluster-id.ts";
 import type { ClusterStanding } from "../state-machine.ts";
 
 /** Ages count as equal within this time, which covers a handshake's delay. The cluster ID then decides. */

@@ -1,7 +1,7 @@
 // Tells a replacement from a node that was there before the majority went missing. Only a replacement shows
 // that the platform's scheduler is on this side of a partition.
 
-import { hostOf } from "../../base/address.ts";
+import { hostOf } from "../../base/connection/address.ts";
 import type { MemberRecord } from "../messages/members.ts";
 
 type Process = Pick<MemberRecord, "id" | "generation" | "address">;

@@ -8,7 +8,7 @@
 // The floors rise early if an invalidation from after the restart is retired, because its rule can then no
 // longer be applied to a late snapshot.
 
-import { isRestarted } from "../../base/cluster-id.ts";
+import { isRestarted } from "../../base/connection/cluster-id.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { PurgeHistory } from "../eviction/purge-history.ts";

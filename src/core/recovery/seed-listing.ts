@@ -5,7 +5,7 @@
 // machine's name. A failed lookup is none either. Nor is absence from one answer, because a name may return
 // only a sample of its addresses (`seed-answers.ts`), and a resolver may repeat that sample for a while.
 
-import { hostOf } from "../../base/address.ts";
+import { hostOf } from "../../base/connection/address.ts";
 import type { DiscoveryResult, ListedAddress } from "../state-machine.ts";
 
 /** The most machines to remember, twice the largest ring. Those listed longest ago are dropped. */

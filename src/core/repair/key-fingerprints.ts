@@ -2,7 +2,7 @@
 // text on the heap, and stall the node each time it doubles. With a million keys, one absent key in 280
 // million seems to be present.
 
-import { crc16 } from "../../base/hash.ts";
+import { crc16 } from "../../base/hashing/hash.ts";
 import type { Store } from "../store/store.ts";
 
 /** The top 14 bits select a bucket. A million keys then have about 60 in each. */

@@ -5,7 +5,7 @@
 // Released fields have older names for it: `rehearsal` and `isRehearsal` in messages, `preparedRingId` in a
 // member's record, and the phase `rehearsing` in the status.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Entry } from "../messages/values.ts";

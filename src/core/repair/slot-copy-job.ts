@@ -12,7 +12,7 @@
 // The job also repairs its sources. If a source holds an older version than this node, or lacks an entry,
 // this node sends it the entry by hinted handoff. The source may never notice the difference by itself.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { PurgeHistory } from "../eviction/purge-history.ts";

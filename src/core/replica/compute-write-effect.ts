@@ -1,9 +1,9 @@
 // The pure rules for applying a write to a key's current value. The coordinator finds the current value,
 // calls `decide`, and replicates the result.
 
-import { asciiBytes, asciiText } from "../../base/ascii.ts";
 import { assertNever } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { asciiBytes, asciiText } from "../../base/text/ascii.ts";
 import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
 import {
   asPinned,

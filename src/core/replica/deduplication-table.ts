@@ -21,7 +21,7 @@
 // 3. A record is created after its operation began. So no operation that began after the creation of the last
 //    dropped record has lost its record.
 
-import { mix32 } from "../../base/hash.ts";
+import { mix32 } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { DecidedOperation } from "../messages/replicas.ts";
 import { BEGUN_UNKNOWN, NO_CLIENT } from "../messages/special-values.ts";

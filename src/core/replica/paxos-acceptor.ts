@@ -12,7 +12,7 @@
 // along when the version is proposed again, because a replica cannot otherwise tell which operations the
 // version contains.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import type {

@@ -12,7 +12,7 @@
 // again. `test/core/invalidation/removal-model.test.ts` searches the orders of events.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { databaseOf } from "../../base/redis-key-encoding.ts";
+import { databaseOf } from "../../base/keys/redis-key-encoding.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";

@@ -24,7 +24,7 @@
 //    the other replicas. So its slot is flagged for anti-entropy. Hinted handoff is not enough, because the
 //    node that keeps the hint may fail before delivering it.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { type HybridClock, isTooFarAhead, stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";

@@ -8,7 +8,7 @@
 // the same result: the prepared entry's version, with a higher origin (the tie-breaker between equal
 // versions). So the outcome is newer than the prepared entry and older than every later write.
 
-import { asciiText } from "../../base/ascii.ts";
+import { asciiText } from "../../base/text/ascii.ts";
 import {
   type Change,
   type Content,

@@ -7,7 +7,7 @@ import {
   mayUse,
   mayUseAllKeys,
   mayUseKey,
-} from "../../base/acl-grants.ts";
+} from "../../base/connection/acl-grants.ts";
 import type { InvalidateRequest, ScanRequest, WriteRequest } from "../messages/requests.ts";
 import type { PollRequest } from "../messages/subscriptions.ts";
 import type { Change, TransactionItem } from "../messages/values.ts";

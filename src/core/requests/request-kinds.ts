@@ -3,7 +3,7 @@
 // A new request needs a type (`messages/requests.ts`), a layout (`wire/schema.ts`), a row here and a handler
 // (`node/client-dispatcher.ts`). To send it, add it to `CallRequest` (`client/state-machine-types.ts`).
 
-import type { Grants } from "../../base/acl-grants.ts";
+import type { Grants } from "../../base/connection/acl-grants.ts";
 import {
   DATABASES,
   DIRECT,

@@ -1,6 +1,6 @@
 // Fault domains: a node's default zone (its machine), and the largest failure that a ring survives.
 
-import { parseAddress } from "../../base/address.ts";
+import { parseAddress } from "../../base/connection/address.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { countSlots } from "./count-slots.ts";
 import type { Ring } from "./ring.ts";

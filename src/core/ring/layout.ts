@@ -1,8 +1,8 @@
 // What a layout of members gives: its usable capacity, and the largest failure that it tolerates. Nodes, the
 // command line and the dashboard all report these figures, for the current ring and for planned ones.
 
-import type { Hashes } from "../../base/hash.ts";
-import { formatBytes } from "../../base/units.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { type MemberSite, type Tolerance, toleranceOf } from "./fault-domains.ts";
 import { Ring } from "./ring.ts";
 import { type UsableCapacity, usableCapacity } from "./usable-capacity.ts";

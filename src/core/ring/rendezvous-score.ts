@@ -10,7 +10,7 @@
 // which engines may round differently; two members must never disagree on a slot.) Source: Thaler and
 // Ravishankar 1998; the blocks are ours.
 
-import { mix32 } from "../../base/hash.ts";
+import { mix32 } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 
 /** Scores are spread evenly within blocks of this many slots. 64 or 256 would balance equally well. */

@@ -13,9 +13,9 @@
 // R6. Golden tables are committed, so that the function cannot drift.
 
 import { assert } from "../../base/assert.ts";
-import { type Hashes, mix32 } from "../../base/hash.ts";
+import { type Hashes, mix32 } from "../../base/hashing/hash.ts";
 import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { interned } from "../../base/string-interning.ts";
+import { interned } from "../../base/text/string-interning.ts";
 import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
 import type { ListCount } from "./preference-list-interner.ts";
 import { computePreferenceLists } from "./preference-lists.ts";

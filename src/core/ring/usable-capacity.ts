@@ -2,7 +2,7 @@
 // limit, however much memory the others have left.
 
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
-import { formatBytes } from "../../base/units.ts";
+import { formatBytes } from "../../base/text/units.ts";
 
 /** A member's number of slot copies and its memory budget. */
 export interface MemberMemory {

@@ -7,7 +7,7 @@
 // (epoch): a ring change, a cleared slot, or an overflow between two polls. A client cannot trust values that
 // it read in an earlier term.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
 import { FOLLOWED_MAX, RULES_MAX } from "../messages/limits.ts";
 import type { FollowReply } from "../messages/replies.ts";

@@ -1,11 +1,11 @@
-// Counts the values in each Redis numbered database (`base/redis-key-encoding.ts`), by hash slot and in
+// Counts the values in each Redis numbered database (`base/keys/redis-key-encoding.ts`), by hash slot and in
 // total.
 //
 // Flushing a database only records a version, and its entries are removed later in the background. The counts
 // must drop at once, so they include only values newer than the database's last flush.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
-import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
+import { DATABASE_COUNT } from "../../base/keys/redis-key-encoding.ts";
 
 /** Value counts per numbered database. They take 1 MiB, so they are created only when first needed. */
 export class DatabaseCounts {

@@ -3,7 +3,7 @@
 // added twice does not cancel out. Only safe integers are used, so every node computes the same digest.
 // (After Riak's second generation of tree exchange, riak_kv docs/NextGenAAE.md, without the trees.)
 
-import { mix32 } from "../../base/hash.ts";
+import { mix32 } from "../../base/hashing/hash.ts";
 import type { EntryVersion } from "./entry.ts";
 
 const TWO_32 = 0x1_0000_0000;

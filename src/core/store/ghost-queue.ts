@@ -5,7 +5,7 @@
 // ticks 256 times per window (the number of evictions to remember). A full bucket drops its oldest item. A
 // hash collision merely admits a key to the main queue too early.
 
-import { mix32 } from "../../base/hash.ts";
+import { mix32 } from "../../base/hashing/hash.ts";
 
 const BUCKET = 4;
 const TICKS_PER_WINDOW = 256;

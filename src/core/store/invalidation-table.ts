@@ -14,10 +14,10 @@
 // 4. Releases up to 0.4.0 gave a tombstone the version and origin of its value. So once rules are retired,
 //    slots are compared by digests that tell the two apart, and such a tombstone replaces its value.
 //
-// A numbered database (`base/redis-key-encoding.ts`) has one rule, that of its prefix, which is never
+// A numbered database (`base/keys/redis-key-encoding.ts`) has one rule, that of its prefix, which is never
 // retired. All other rules apply only to database 0, so the prefix "" flushes that database.
 
-import { databaseOf, databasePrefix, isDatabasePrefix } from "../../base/redis-key-encoding.ts";
+import { databaseOf, databasePrefix, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
 import type { ValueFormat } from "../messages/values.ts";
 import { hasMetadata, tagChecksumOf, tagHashesOf, tagsOf } from "../shared/entry-metadata.ts";
 import { isRecordKey } from "./entry.ts";

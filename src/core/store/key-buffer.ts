@@ -2,7 +2,7 @@
 // the last one padded with zeros. The store then hashes, compares and copies the key by words, without
 // reading the string again.
 
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 import { KEY_BYTES_MAX } from "./record-layout.ts";
 import { utf8Length, writeUtf8 } from "./utf8.ts";

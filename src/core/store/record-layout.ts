@@ -31,7 +31,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
-import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
+import { DATABASE_COUNT } from "../../base/keys/redis-key-encoding.ts";
 import type { Entry, ValueFormat } from "../messages/values.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 import type { EntryHead } from "./store.ts";

@@ -17,9 +17,9 @@
 
 import { assert } from "../../base/assert.ts";
 import { invalidOption } from "../../base/errors.ts";
-import type { Hashes } from "../../base/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
-import { databaseOf, isDatabasePrefix } from "../../base/redis-key-encoding.ts";
+import { databaseOf, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
 import { emptyAtOf, headerOf } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";

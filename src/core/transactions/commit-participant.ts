@@ -20,7 +20,7 @@
 // Snapshots include prepared values and records, so a restart of all nodes only interrupts a transaction: its
 // record gives the outcome, and without a record it is aborted.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";

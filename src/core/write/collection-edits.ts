@@ -2,8 +2,8 @@
 // record so that a retry gets the same result. Ringhold's Redis server runs other commands, such as SPOP, as
 // a read followed by a compare-and-set.
 
-import { asciiBytes } from "../../base/ascii.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { asciiBytes } from "../../base/text/ascii.ts";
 import type { Collection } from "../collections/collection.ts";
 import {
   COLLECTION_MEMBERS_MAX,

@@ -1,7 +1,7 @@
 // This node's in-flight writes: an index by operation ID, so that retries can join them.
 
 import type { Slot } from "../../base/ids.ts";
-import { NumberMap } from "../../base/number-map.ts";
+import { NumberMap } from "../../base/structures/number-map.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import type { Now } from "../state-machine.ts";

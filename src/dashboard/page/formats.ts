@@ -1,6 +1,6 @@
 // Compact number formatting for tables and charts.
 
-import { formatBytes } from "../../base/units.ts";
+import { formatBytes } from "../../base/text/units.ts";
 
 const counts = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });

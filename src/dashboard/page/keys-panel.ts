@@ -1,6 +1,6 @@
 // The dashboard's keys panel: key total, lookup and search, hot keys, largest keys and usage by prefix.
 
-import { countOf } from "../../base/text-table.ts";
+import { countOf } from "../../base/text/text-table.ts";
 import { estimateKeys, estimatePrefixes } from "../cluster-totals.ts";
 import type { ClusterReport, KeyReport, NodeReport, SearchReport } from "../node-and-cluster-reports.ts";
 import { byId, fill, make, setText } from "./dom.ts";

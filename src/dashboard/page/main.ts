@@ -2,7 +2,7 @@
 // tab is hidden.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
-import { countOf } from "../../base/text-table.ts";
+import { countOf } from "../../base/text/text-table.ts";
 import { findSlowMembers } from "../../core/liveness/slow-members.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import { describeProgress } from "../../core/rebalance/copy-progress.ts";

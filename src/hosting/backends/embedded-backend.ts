@@ -3,7 +3,7 @@
 
 import { resolve } from "node:path";
 import { CacheError } from "../../base/errors.ts";
-import { pemText } from "../../io/pem.ts";
+import { pemText } from "../../io/security/pem.ts";
 import { until } from "../../server/async-helpers.ts";
 import {
   type NodeOptions,

@@ -10,8 +10,8 @@ import {
   isIpAddress,
   isLoopbackHost,
   parseAddress,
-} from "../../base/address.ts";
-import { localAddresses } from "../../io/local-addresses.ts";
+} from "../../base/connection/address.ts";
+import { localAddresses } from "../../io/network/local-addresses.ts";
 import { lookUp } from "../../server/links/dns.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions } from "../../server/options.ts";
 

@@ -3,7 +3,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { type CacheOptions, resolveClientOptions } from "../../client/api/options.ts";
-import { dialLink } from "../../io/link-dial.ts";
+import { dialLink } from "../../io/links/link-dial.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "../backend.ts";
 import { applicationOf, isTestRun } from "../channel/application-identity.ts";

@@ -1,7 +1,7 @@
 // A connection between a host and another process of its machine: one JSON message per line.
 
 import type { Socket } from "node:net";
-import { ignoreError } from "../../io/ignore-socket-error.ts";
+import { ignoreError } from "../../io/network/ignore-socket-error.ts";
 import type { HostMessage } from "./host-messages.ts";
 
 /** A longer line closes the connection. The longest regular one is a chunk of a snapshot. */

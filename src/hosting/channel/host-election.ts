@@ -17,7 +17,7 @@ import { once } from "node:events";
 import { existsSync, readdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { connect, type Server, type Socket } from "node:net";
 import { join } from "node:path";
-import { ignoreError } from "../../io/ignore-socket-error.ts";
+import { ignoreError } from "../../io/network/ignore-socket-error.ts";
 
 /** The errors of a connection to a socket whose process has ended. */
 const DEAD = ["ECONNREFUSED", "ECONNRESET", "ENOENT"];

@@ -11,7 +11,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
-import { ignoreError } from "../../io/ignore-socket-error.ts";
+import { ignoreError } from "../../io/network/ignore-socket-error.ts";
 import { HostChannel } from "./host-channel.ts";
 import { type Claim, claimantOf, connectToHost, maybeClaim, maybeConnect } from "./host-election.ts";
 import type { HostPlan } from "./host-messages.ts";

@@ -1,6 +1,6 @@
 // Accepts the connections to a host, authenticates them, and passes each on with its first request.
 
-import { monotonicMs } from "../../io/clock.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
 import type { HostChannel } from "../channel/host-channel.ts";
 import { authenticateUser, type HostKeys, refuseUser } from "../channel/host-handshake.ts";
 import type { HostMessage } from "../channel/host-messages.ts";

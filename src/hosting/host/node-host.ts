@@ -3,11 +3,11 @@
 // `machine/host-machine.ts`: it turns messages into inputs, and performs the effects.
 
 import { assertNever } from "../../base/assert.ts";
-import type { Hashes } from "../../base/hash.ts";
-import { formatBytes } from "../../base/units.ts";
-import { monotonicMs } from "../../io/clock.ts";
-import { loadHashes } from "../../io/hashes.ts";
-import { clearInterval, setInterval } from "../../io/real-timers.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
+import { formatBytes } from "../../base/text/units.ts";
+import { loadHashes } from "../../io/hashing/hashes.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
+import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
 import { deferred } from "../../server/async-helpers.ts";
 import { resolveNodeOptions } from "../../server/options.ts";
 import { configurationOf, pickOptions } from "../channel/configuration.ts";

@@ -4,8 +4,8 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { identifyProcess } from "../../io/os-process.ts";
-import { THIS_SYSTEM } from "../../io/process-info.ts";
+import { identifyProcess } from "../../io/os/os-process.ts";
+import { THIS_SYSTEM } from "../../io/os/process-info.ts";
 import { rendezvousFolder } from "../channel/shared-temp-folder.ts";
 
 interface UserRecord {

@@ -1,8 +1,8 @@
 // One run of the node inside a host: a local cache, or a member of a cluster. It continues where the previous
 // run stopped, in this process or in its predecessor.
 
-import { formatAddress, parseAddress } from "../../base/address.ts";
-import { wallMs } from "../../io/clock.ts";
+import { formatAddress, parseAddress } from "../../base/connection/address.ts";
+import { wallMs } from "../../io/time/clock.ts";
 import type { RunningServer } from "../../server/node.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import type { Greeting, HostPlan } from "../channel/host-messages.ts";

@@ -1,7 +1,7 @@
 // Starts a node that joins the seeds of RINGHOLD_JOIN, in a host or in the application's process.
 
 import { CacheError } from "../../base/errors.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import { isClusterRefusal } from "../../server/links/seed-discovery.ts";
 import type { RunningServer } from "../../server/node.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";

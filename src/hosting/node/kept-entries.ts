@@ -2,14 +2,14 @@
 // nothing. This file knows where they come from, and how far the next node may trust them.
 
 import { join } from "node:path";
-import { familyOf } from "../../base/cluster-id.ts";
-import type { Hashes } from "../../base/hash.ts";
-import { formatBytes } from "../../base/units.ts";
+import { familyOf } from "../../base/connection/cluster-id.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { snapshotNames } from "../../disk/data-folder.ts";
 import { type MemoryShortage, memoryShortageError, shortageAt } from "../../disk/memory-shortage.ts";
 import { SnapshotReader } from "../../disk/snapshot-reader.ts";
 import { SnapshotStream } from "../../disk/snapshot-stream.ts";
-import { wallMs } from "../../io/clock.ts";
+import { wallMs } from "../../io/time/clock.ts";
 import type { RunningServer } from "../../server/node.ts";
 import type { FinalState, NodeHosting } from "../../server/node-hosting.ts";
 import { MEMORY_BYTES_MAX, resolveNodeOptions } from "../../server/options.ts";

@@ -12,7 +12,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { ignoreError } from "../../io/ignore-socket-error.ts";
+import { ignoreError } from "../../io/network/ignore-socket-error.ts";
 import { HostChannel } from "../channel/host-channel.ts";
 import type { HostPlan } from "../channel/host-messages.ts";
 import { HOST_TITLE } from "../channel/host-process.ts";

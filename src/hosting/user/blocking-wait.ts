@@ -2,7 +2,7 @@
 
 import { readSync } from "node:fs";
 import { runInNewContext } from "node:vm";
-import { monotonicMs } from "../../io/clock.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
 import { type HostChannel, parseLine } from "../channel/host-channel.ts";
 import type { HostMessage } from "../channel/host-messages.ts";
 import { WATCHDOG_TICK_MS } from "./host-watchdog.ts";

@@ -1,14 +1,14 @@
 // Asks the cluster before a member is replaced: whether it accepts the new options, and whether it is this
 // member's turn. A user asks, because it has the new options and release, and outlives the host.
 
-import { formatAddress, isIpAddress, parseAddress } from "../../base/address.ts";
+import { formatAddress, isIpAddress, parseAddress } from "../../base/connection/address.ts";
 import { CacheError } from "../../base/errors.ts";
 import { Cache } from "../../client/api/cache.ts";
 import { ClientDriver } from "../../client/client-driver.ts";
-import { loadHashes } from "../../io/hashes.ts";
-import { type LocalIdentity, NO_HANDLERS } from "../../io/link.ts";
-import { dialLink } from "../../io/link-dial.ts";
-import { setTimeout } from "../../io/real-timers.ts";
+import { loadHashes } from "../../io/hashing/hashes.ts";
+import { type LocalIdentity, NO_HANDLERS } from "../../io/links/link.ts";
+import { dialLink } from "../../io/links/link-dial.ts";
+import { setTimeout } from "../../io/time/real-timers.ts";
 import { lookUp } from "../../server/links/dns.ts";
 import { resolveNodeOptions } from "../../server/options.ts";
 import { nodeClientOptions } from "../backend.ts";

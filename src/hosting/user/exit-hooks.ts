@@ -8,7 +8,7 @@
 //   libraries act only if theirs is the last one.
 
 import { constants } from "node:os";
-import { setImmediate } from "../../io/real-timers.ts";
+import { setImmediate } from "../../io/time/real-timers.ts";
 import { stopAndExit } from "./stop-on-signals.ts";
 
 const SIGNALS: readonly NodeJS.Signals[] = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"];

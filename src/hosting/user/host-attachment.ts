@@ -2,8 +2,8 @@
 // restarted.
 
 import { CacheError } from "../../base/errors.ts";
-import { monotonicMs } from "../../io/clock.ts";
-import { setTimeout, sleep } from "../../io/real-timers.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
+import { setTimeout, sleep } from "../../io/time/real-timers.ts";
 import { deferred } from "../../server/async-helpers.ts";
 import { resolveNodeOptions } from "../../server/options.ts";
 import { keysOf } from "../channel/host-keys.ts";

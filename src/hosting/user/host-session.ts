@@ -2,8 +2,8 @@
 // requests, and watches that the host is alive.
 
 import { isMainThread } from "node:worker_threads";
-import { residentBytesOf } from "../../io/os-process.ts";
-import { clearInterval, setInterval } from "../../io/real-timers.ts";
+import { residentBytesOf } from "../../io/os/os-process.ts";
+import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
 import { deferred } from "../../server/async-helpers.ts";
 import { lookUp } from "../../server/links/dns.ts";
 import type { NodeOptions } from "../../server/options.ts";

@@ -3,7 +3,7 @@
 //
 // Silence is counted in ticks, not in time, so that a pause of this process or of the machine does not count.
 
-import { identifyProcess, processState, signalProcess } from "../../io/os-process.ts";
+import { identifyProcess, processState, signalProcess } from "../../io/os/os-process.ts";
 import type { HostProcess } from "../channel/host-process.ts";
 
 export const WATCHDOG_TICK_MS = 1_000;

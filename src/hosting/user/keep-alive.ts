@@ -3,7 +3,7 @@
 // A member's only user stays alive. When a second process attaches, the first stays if it had nothing else to
 // do: its event loop then runs empty at once. One that is still at work is a job, and may end later.
 
-import { clearInterval, setInterval, setTimeout } from "../../io/real-timers.ts";
+import { clearInterval, setInterval, setTimeout } from "../../io/time/real-timers.ts";
 
 /** How soon an empty event loop must show, on a busy machine too. */
 const IDLE_MS_MAX = 250;

@@ -3,8 +3,8 @@
 // caches stay open meanwhile and fail over to other nodes. An application that handles the signal must call
 // `cache.close()` itself.
 
-import { monotonicMs } from "../../io/clock.ts";
-import { exitBySignal } from "../../io/exit-by-signal.ts";
+import { exitBySignal } from "../../io/os/exit-by-signal.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
 import type { RunningServer } from "../../server/node.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;

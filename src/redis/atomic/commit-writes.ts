@@ -2,7 +2,7 @@
 // several by two-phase commit. This node coordinates a commit that no message could carry to another.
 
 import { randomUUID } from "node:crypto";
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import { revisionOf } from "../../core/collections/revision.ts";
 import { HEADS } from "../../core/messages/capabilities.ts";

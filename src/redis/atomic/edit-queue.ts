@@ -1,6 +1,6 @@
 // Orders this node's transactions by key, so that they do not conflict with each other.
 
-import { queueMicrotask } from "../../io/real-timers.ts";
+import { queueMicrotask } from "../../io/time/real-timers.ts";
 
 /** A per-key FIFO lock for read-modify-writes. The connections' limits on in-flight calls bound its size. */
 export class EditQueue {

@@ -4,8 +4,8 @@
 // the same keys run one after another and are committed together. Second, after a conflict this node reserves
 // the keys before each retry, which delays other writers (`key-reservations.ts`).
 
-import { monotonicMs } from "../../io/clock.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import { asMaybeApplied } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
 import { GroupDelete } from "./group-delete.ts";

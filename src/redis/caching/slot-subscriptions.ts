@@ -8,7 +8,7 @@
 // Bounds: 2 KiB of state for each member. Subscription requests time out after `ANSWER_MS_MAX`.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { SlotSet } from "../../base/slot-set.ts";
+import { SlotSet } from "../../base/structures/slot-set.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type {
   ChangedKey,
@@ -16,7 +16,7 @@ import type {
   TrackingSlots,
   TrackSlots,
 } from "../../core/messages/redis-server.ts";
-import { clearInterval, setInterval } from "../../io/real-timers.ts";
+import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
 
 /** Interval between checks for lost change notifications. It bounds how long a client's cache is stale. */
 const HEARTBEAT_MS = 250;

@@ -10,12 +10,12 @@
 // A client tracks either the keys it has read, or (BCAST) every key that begins with one of its prefixes. As
 // in Redis, BCAST covers all databases: the tracking connection is often not the one that reads.
 
-import { slotOfKey } from "../../base/hash.ts";
-import { isShortenedKey, parseStoredKey } from "../../base/redis-key-encoding.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { isShortenedKey, parseStoredKey } from "../../base/keys/redis-key-encoding.ts";
 import type { ChangedKey } from "../../core/messages/redis-server.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
-import { storedKeyOf } from "../../io/long-redis-keys.ts";
-import { clearTimeout, queueMicrotask, setTimeout } from "../../io/real-timers.ts";
+import { storedKeyOf } from "../../io/hashing/long-redis-keys.ts";
+import { clearTimeout, queueMicrotask, setTimeout } from "../../io/time/real-timers.ts";
 import type { Answer, CoreKeyspace, Keyspace, Waiter, Wanted } from "../keyspace.ts";
 import { PushReply, type Reply } from "../protocol/reply.ts";
 import { byteText, keyBytes } from "../protocol/values.ts";

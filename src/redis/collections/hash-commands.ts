@@ -2,7 +2,7 @@
 // client wrote is a string to an SDK client, and a number that an SDK client wrote is digits to a Redis
 // client.
 
-import { asciiBytes } from "../../base/ascii.ts";
+import { asciiBytes } from "../../base/text/ascii.ts";
 import { type Collection, textOf } from "../../core/collections/collection.ts";
 import {
   fieldOf,

@@ -1,6 +1,6 @@
 // The CLUSTER commands, which make a Ringhold cluster look like a Redis Cluster to clients (cluster-map.ts).
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 import { type MapNode, nodeIdOf } from "../cluster-map.ts";
 import type { Call } from "../command-call.ts";

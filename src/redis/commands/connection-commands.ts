@@ -1,6 +1,6 @@
 // Connection management commands: HELLO, AUTH, CLIENT, PING, SELECT, RESET and others.
 
-import { OPEN_ACCESS } from "../../io/link.ts";
+import { OPEN_ACCESS } from "../../io/links/link.ts";
 import type { Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import { CommandError, SYNTAX_ERROR, selectError } from "../protocol/errors.ts";

@@ -1,6 +1,6 @@
 // The Pub/Sub commands. (Un)subscribe confirmations are push messages, one per channel, in order.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import { isNotificationChannel, isNotificationPattern } from "../notification-channels.ts";

@@ -1,7 +1,7 @@
 // The commands that list keys: SCAN, KEYS, RANDOMKEY. Keys that the user may not see are omitted.
 
-import { hasGrantedPrefix } from "../../base/acl-grants.ts";
-import { clientKeyOf } from "../../base/redis-key-encoding.ts";
+import { hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
+import { clientKeyOf } from "../../base/keys/redis-key-encoding.ts";
 import type { Call } from "../command-call.ts";
 import type { Handler } from "../command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";

@@ -2,8 +2,8 @@
 // are committed atomically (`atomic/optimistic-commit.ts`). A script that fails halfway writes nothing,
 // whereas Redis would keep its earlier writes. `atomic/group-delete.ts` commits very many deletes.
 
-import { slotOfKey } from "../../base/hash.ts";
-import { nextTurn } from "../../io/real-timers.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { nextTurn } from "../../io/time/real-timers.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { KeyView } from "../atomic/transaction-view.ts";

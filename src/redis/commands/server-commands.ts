@@ -1,7 +1,7 @@
 // Server management commands: INFO, CONFIG, SLOWLOG, TIME, WAIT, DBSIZE, FLUSHALL.
 
-import { mayUse } from "../../base/acl-grants.ts";
-import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
+import { mayUse } from "../../base/connection/acl-grants.ts";
+import { DATABASE_COUNT } from "../../base/keys/redis-key-encoding.ts";
 import { type Context, type Handler, newCounters, type Services } from "../command-context.ts";
 import { SLOW_ENTRIES_MAX } from "../command-statistics.ts";
 import { keyCountsOf } from "../local-key-counts.ts";

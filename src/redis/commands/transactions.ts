@@ -9,9 +9,9 @@
 // - In cluster mode, keys in different slots are refused, as in Redis Cluster. Standalone mode accepts them,
 //   because tools written for a single server send such transactions to save round trips.
 
-import { slotOfKey } from "../../base/hash.ts";
-import { readNow } from "../../io/clock.ts";
-import { setImmediate } from "../../io/real-timers.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { readNow } from "../../io/time/clock.ts";
+import { setImmediate } from "../../io/time/real-timers.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { canWriteSeveral, versionsOf } from "../atomic/optimistic-commit.ts";
 import { Call, type CallListener } from "../command-call.ts";

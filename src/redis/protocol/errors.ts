@@ -1,6 +1,6 @@
 // Error replies in Redis' wording. Clients and test suites match on the first word; the rest is for people.
 
-import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
+import { DATABASE_COUNT } from "../../base/keys/redis-key-encoding.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import { COMMANDS } from "./command-table.ts";
 import { ErrorReply } from "./reply.ts";

@@ -3,7 +3,7 @@
 //
 // The bytes must not change while the request lives.
 
-import { databasePrefix } from "../../base/redis-key-encoding.ts";
+import { databasePrefix } from "../../base/keys/redis-key-encoding.ts";
 import { CommandError } from "./errors.ts";
 import { keyOfClient } from "./values.ts";
 

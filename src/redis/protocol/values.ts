@@ -7,11 +7,11 @@
 // their meaning. Snapshots contain escaped keys, so this encoding must never change.
 
 import { isUtf8 } from "node:buffer";
-import { clientKeyOf, databaseOf, databasePrefix } from "../../base/redis-key-encoding.ts";
+import { clientKeyOf, databaseOf, databasePrefix } from "../../base/keys/redis-key-encoding.ts";
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
-import { LONG_KEY_BYTES_MAX } from "../../io/long-redis-keys.ts";
+import { LONG_KEY_BYTES_MAX } from "../../io/hashing/long-redis-keys.ts";
 import { CommandError, WRONG_TYPE } from "./errors.ts";
 
 const BINARY_MARK = "\0bin:";

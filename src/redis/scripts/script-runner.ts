@@ -9,7 +9,7 @@
 // The thread starts, and loads Lua, with the first script. A node that runs no scripts pays for neither.
 
 import { Worker } from "node:worker_threads";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_KEYS_MAX } from "./limits.ts";
 import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 

@@ -2,7 +2,7 @@
 // message contains, and returns its writes with its reply. If the script needs another entry, the run is
 // discarded. The main thread then fetches that entry, and runs the script again.
 
-import type { Access } from "../../io/link.ts";
+import type { Access } from "../../io/links/link.ts";
 import type { PendingWrite } from "../atomic/transaction-view.ts";
 import type { Got } from "../keyspace.ts";
 import type { Protocol } from "../protocol/reply.ts";

@@ -19,7 +19,7 @@ import {
   SAMPLES_MAX,
   type Sample,
 } from "../../dashboard/node-and-cluster-reports.ts";
-import { clearTimeout, setTimeout, sleep } from "../../io/real-timers.ts";
+import { clearTimeout, setTimeout, sleep } from "../../io/time/real-timers.ts";
 
 /** How long the reports from one poll of the other nodes are reused before polling again. */
 const FRESH_MS = 800;

@@ -1,6 +1,6 @@
 // Builds the server side of the dashboard: this node's report, the cluster report, key lookups and searches.
 
-import { readNow } from "../../io/clock.ts";
+import { readNow } from "../../io/time/clock.ts";
 import { type ClusterReportPorts, ClusterReports } from "./cluster-report.ts";
 import { KeyLookup, type KeyLookupPorts } from "./key-lookup.ts";
 import { KeySearch } from "./key-search.ts";

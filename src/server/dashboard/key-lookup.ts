@@ -1,6 +1,6 @@
 // Looks up and lists keys for the dashboard, by sending client requests to this node's state machine.
 
-import { slotOfKey } from "../../base/hash.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
@@ -10,7 +10,7 @@ import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/shared/entry-metadata.ts";
 import type { Input } from "../../core/state-machine.ts";
 import type { KeyReport } from "../../dashboard/node-and-cluster-reports.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
 /** The dashboard's client ID, which routes replies to it. Connections use 1 and up, the Redis server 0. */
 export const DASHBOARD_HANDLE = -1;

@@ -2,12 +2,12 @@
 // until it has enough keys or its time is up. The result says if some slots could not be listed.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import { ScanCursor } from "../../core/read/scan-cursor.ts";
 import { nodeRouting, ScanPlanner, type ScanRouting } from "../../core/read/scan-planner.ts";
 import type { SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
-import { sleep } from "../../io/real-timers.ts";
+import { sleep } from "../../io/time/real-timers.ts";
 import type { KeyLookup } from "./key-lookup.ts";
 
 /** A search stops when it has found more keys than this. */

@@ -2,7 +2,7 @@
 // only in part). Each node reports its own slots, so the reports add up to the cluster's total.
 
 import type { Slot } from "../../base/ids.ts";
-import { describeKey } from "../../base/redis-key-encoding.ts";
+import { describeKey } from "../../base/keys/redis-key-encoding.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { PrefixShare } from "../../dashboard/node-and-cluster-reports.ts";
 

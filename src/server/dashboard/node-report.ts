@@ -7,7 +7,7 @@ import type { NodeEvent } from "../../core/events.ts";
 import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { NodeReport } from "../../dashboard/node-and-cluster-reports.ts";
-import { readNow } from "../../io/clock.ts";
+import { readNow } from "../../io/time/clock.ts";
 import { BUCKETS_MS, type RequestMetrics } from "../observability/request-metrics.ts";
 import { EventLog } from "./event-log.ts";
 import { type KeyStats, sampleKeyStats } from "./key-stats.ts";

@@ -1,7 +1,7 @@
 // The dashboard's HTTP routes: the page at `/`, and its API under `/page/`. All are read-only, so cross-site
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
-import { type Grants, hasGrantedPrefix, mayUseKey } from "../../base/acl-grants.ts";
+import { type Grants, hasGrantedPrefix, mayUseKey } from "../../base/connection/acl-grants.ts";
 import type { KeyReport, SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";

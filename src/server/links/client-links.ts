@@ -3,7 +3,7 @@
 // clients fail over. Requests are authorised against the identity from the handshake; denied ones never reach
 // the core.
 
-import { NumberMap } from "../../base/number-map.ts";
+import { NumberMap } from "../../base/structures/number-map.ts";
 import { downgradeFor, downgradeScan } from "../../core/compatibility/message-downgrade.ts";
 import { TOPOLOGY_NEWS } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
@@ -11,7 +11,7 @@ import type { ClientReply, Failure, Overloaded } from "../../core/messages/repli
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import { type MetricLabel, REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
-import type { Access, Link, LinkHandlers } from "../../io/link.ts";
+import type { Access, Link, LinkHandlers } from "../../io/links/link.ts";
 import type { RequestMetrics } from "../observability/request-metrics.ts";
 import { denialReason, filterScanReply } from "../security/authorization.ts";
 import type { PublishEffect } from "../state-machine-driver.ts";

@@ -4,7 +4,7 @@
 
 import type { ClientReply, CommandReply } from "../../core/messages/replies.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
-import { readNow } from "../../io/clock.ts";
+import { readNow } from "../../io/time/clock.ts";
 import { REDIS_CLIENT_HANDLE } from "../../redis/internal-client-id.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";

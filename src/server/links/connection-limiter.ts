@@ -19,10 +19,10 @@
 // the guessing lasts, but those already connected stay connected.
 
 import type { Server, Socket } from "node:net";
-import type { ConnectionLimit } from "../../io/connection-limits.ts";
-import { ignoreError } from "../../io/ignore-socket-error.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
-import { RoundRobinScheduler } from "../../io/round-robin-scheduler.ts";
+import type { ConnectionLimit } from "../../io/flow-control/connection-limits.ts";
+import { RoundRobinScheduler } from "../../io/flow-control/round-robin-scheduler.ts";
+import { ignoreError } from "../../io/network/ignore-socket-error.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
 /** The most IP addresses tracked. At the limit, the records of those with no open connection are deleted. */
 const ADDRESSES_MAX = 10_000;

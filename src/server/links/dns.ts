@@ -2,8 +2,8 @@
 
 import type { LookupAddress } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
-import { sharedLookup } from "../../io/shared-lookup.ts";
+import { sharedLookup } from "../../io/network/shared-lookup.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
 const LOOKUP_MS_MAX = 2_000;
 /** A DNS name with more addresses than this is rejected. */

@@ -4,8 +4,12 @@
 
 import type { Server } from "node:http";
 import { CacheError } from "../../base/errors.ts";
-import { readNow } from "../../io/clock.ts";
-import { CONNECTION_LIMITS, type ConnectionLimit, isConnectionLimit } from "../../io/connection-limits.ts";
+import {
+  CONNECTION_LIMITS,
+  type ConnectionLimit,
+  isConnectionLimit,
+} from "../../io/flow-control/connection-limits.ts";
+import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
 import {
   clientIdentity,
   type DialOptions,
@@ -13,10 +17,10 @@ import {
   type LinkHandlers,
   type LocalIdentity,
   NO_HANDLERS,
-} from "../../io/link.ts";
-import { LinkAcceptor, type Refusal } from "../../io/link-acceptor.ts";
-import { dialLink, refusalDelayMs } from "../../io/link-dial.ts";
-import type { ReadBarrier } from "../../io/read-barrier.ts";
+} from "../../io/links/link.ts";
+import { LinkAcceptor, type Refusal } from "../../io/links/link-acceptor.ts";
+import { dialLink, refusalDelayMs } from "../../io/links/link-dial.ts";
+import { readNow } from "../../io/time/clock.ts";
 import { reachedItself } from "../../wire/handshake.ts";
 import { resolveLinkLimits } from "../../wire/limits.ts";
 import type { NodeLogger } from "../observability/logger.ts";

@@ -2,10 +2,10 @@
 
 import cluster from "node:cluster";
 import { isIP, type Server, type Socket } from "node:net";
-import { type Address, formatAddress } from "../../base/address.ts";
+import { type Address, formatAddress } from "../../base/connection/address.ts";
 import { CacheError } from "../../base/errors.ts";
-import { ignoreError } from "../../io/ignore-socket-error.ts";
-import { localAddresses } from "../../io/local-addresses.ts";
+import { ignoreError } from "../../io/network/ignore-socket-error.ts";
+import { localAddresses } from "../../io/network/local-addresses.ts";
 import { isWildcardHost } from "../options.ts";
 
 /** Advice for common bind errors. */

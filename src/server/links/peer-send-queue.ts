@@ -10,8 +10,8 @@ import { downgradeFor } from "../../core/compatibility/message-downgrade.ts";
 import type { GossipMessage } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
 import { changeBytes } from "../../core/replica/compute-write-effect.ts";
-import type { Link } from "../../io/link.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import type { Link } from "../../io/links/link.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { capabilityFor } from "../../wire/handshake.ts";
 
 export type NodeMessage = PeerMessage | GossipMessage;

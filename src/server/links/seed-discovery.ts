@@ -13,13 +13,13 @@ import {
   isIpAddress,
   isLoopbackHost,
   parseAddress,
-} from "../../base/address.ts";
+} from "../../base/connection/address.ts";
 import { CacheError } from "../../base/errors.ts";
 import { isOut } from "../../core/membership/record-merge.ts";
 import { SeedAnswers } from "../../core/recovery/seed-answers.ts";
 import type { DiscoveryResult, Input, ListedAddress, NodeIdentity } from "../../core/state-machine.ts";
 import type { NodeStatus } from "../../core/status.ts";
-import { localAddresses } from "../../io/local-addresses.ts";
+import { localAddresses } from "../../io/network/local-addresses.ts";
 import { lookUp } from "./dns.ts";
 import { isConnectionRefused } from "./peer-links.ts";
 

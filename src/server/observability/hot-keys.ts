@@ -4,8 +4,8 @@
 // with the lowest count, and inherits that count. So counts can only be overestimates, and a key with more
 // than 1/k of the samples is always tracked.
 
-import { type Grants, hasGrantedPrefix } from "../../base/acl-grants.ts";
-import { describeKey } from "../../base/redis-key-encoding.ts";
+import { type Grants, hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
+import { describeKey } from "../../base/keys/redis-key-encoding.ts";
 import type { MetricWriter } from "./metric-writer.ts";
 
 /** One in this many reads is sampled. Must be a power of two. */

@@ -11,11 +11,11 @@ import {
   type ServerResponse,
 } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { mayUse } from "../../base/acl-grants.ts";
-import { isLoopbackHost, parseAddress } from "../../base/address.ts";
-import { CONNECTION_LIMITS, type ConnectionLimit } from "../../io/connection-limits.ts";
-import { hasTooManyHeaders, targetOf } from "../../io/http-request.ts";
-import { type Access, OPEN_ACCESS } from "../../io/link.ts";
+import { mayUse } from "../../base/connection/acl-grants.ts";
+import { isLoopbackHost, parseAddress } from "../../base/connection/address.ts";
+import { CONNECTION_LIMITS, type ConnectionLimit } from "../../io/flow-control/connection-limits.ts";
+import { type Access, OPEN_ACCESS } from "../../io/links/link.ts";
+import { hasTooManyHeaders, targetOf } from "../../io/network/http-request.ts";
 import { listenThroughTcpServer } from "../links/bun-listener.ts";
 import { type NodeTls, tlsServerOptions } from "../security/tls.ts";
 import { DEFAULT_USER } from "../security/users.ts";

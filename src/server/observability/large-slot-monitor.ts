@@ -2,7 +2,7 @@
 // braces, as JSON and GraphQL keys do, because that text is a Redis hash tag.
 
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { describeKey } from "../../base/redis-key-encoding.ts";
+import { describeKey } from "../../base/keys/redis-key-encoding.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { LargeSlot } from "../../core/status.ts";
 import type { Store } from "../../core/store/store.ts";

@@ -7,7 +7,7 @@
 
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
-import { setTimeout } from "../../io/real-timers.ts";
+import { setTimeout } from "../../io/time/real-timers.ts";
 
 /** Buffer limit while the output is blocked. A larger one would only keep stale lines. */
 const WAITING_BYTES_MAX = 64 * 1024;

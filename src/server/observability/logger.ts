@@ -2,7 +2,7 @@
 // fixed and variable data goes in fields, so that lines are searchable. Values and secrets are never logged.
 
 import { pino } from "pino";
-import { escapeWithinLines } from "../../base/escape-controls.ts";
+import { escapeWithinLines } from "../../base/text/escape-controls.ts";
 import { LogSink, stderrWriter } from "./log-sink.ts";
 
 /** The log levels, least verbose first. `"silent"` logs nothing. */

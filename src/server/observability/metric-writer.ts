@@ -1,7 +1,7 @@
 // Writes metrics in the Prometheus text format, version 0.0.4
 // (https://prometheus.io/docs/instrumenting/exposition_formats). This is too simple to need a client library.
 
-import type { Grants } from "../../base/acl-grants.ts";
+import type { Grants } from "../../base/connection/acl-grants.ts";
 
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 

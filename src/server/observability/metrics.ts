@@ -3,7 +3,7 @@
 import type { PathCounts } from "../../core/cluster/path-counts.ts";
 import type { Liveness } from "../../core/messages/members.ts";
 import type { CpuStatus, NodeStatus, SnapshotsStatus } from "../../core/status.ts";
-import { readNow } from "../../io/clock.ts";
+import { readNow } from "../../io/time/clock.ts";
 import type { CertificateExpiry } from "../security/certificate-expiry.ts";
 import type { EventRecorder } from "./events.ts";
 import { type MetricsOptions, MetricWriter } from "./metric-writer.ts";

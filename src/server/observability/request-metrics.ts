@@ -1,7 +1,7 @@
 // Counts client requests by kind and outcome, and records their latency in a fixed-bucket histogram per kind.
 // Recording costs a lookup, a short scan and two additions, and allocates nothing.
 
-import type { Grants } from "../../base/acl-grants.ts";
+import type { Grants } from "../../base/connection/acl-grants.ts";
 import { ERROR_CODES, type ErrorCode } from "../../base/errors.ts";
 import { type MetricLabel, REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { HotKeys } from "./hot-keys.ts";

@@ -1,8 +1,8 @@
 // When a node's certificates expire. New connections fail from then on, while open ones hide the problem.
 
 import type { X509Certificate } from "node:crypto";
-import { certificatesIn } from "../../io/node-certificate.ts";
-import { pemText } from "../../io/pem.ts";
+import { certificatesIn } from "../../io/security/node-certificate.ts";
+import { pemText } from "../../io/security/pem.ts";
 import type { NodeTls } from "./tls.ts";
 
 /**

@@ -6,7 +6,7 @@ import type { Server as SecureServer } from "node:https";
 import type { MemberId } from "../../base/ids.ts";
 import type { Secrets } from "../../core/messages/node-info.ts";
 import type { MemberStatus, NodeStatus, SecretsStatus } from "../../core/status.ts";
-import type { Access } from "../../io/link.ts";
+import type { Access } from "../../io/links/link.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { ClientLinks } from "../links/client-links.ts";
 import type { PeerLinks } from "../links/peer-links.ts";

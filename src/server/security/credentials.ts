@@ -1,8 +1,9 @@
 // A node's credentials: secrets, users and certificates. Those from files are hot-reloaded when the files
 // change. An invalid file is logged once, and the previous credentials stay in force.
 
-import { equalGrants, equalLists } from "../../base/acl-grants.ts";
+import { equalGrants, equalLists } from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
+import type { Access } from "../../io/links/link.ts";
 import {
   fingerprint,
   keyFingerprint,
@@ -10,10 +11,9 @@ import {
   type SecretList,
   type User,
   userKeyOf,
-} from "../../io/auth-proofs.ts";
-import { readNow } from "../../io/clock.ts";
-import type { Access } from "../../io/link.ts";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+} from "../../io/security/auth-proofs.ts";
+import { readNow } from "../../io/time/clock.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import { type CertificateExpiry, firstExpiry } from "./certificate-expiry.ts";
 import { FileWatch } from "./file-watch.ts";

@@ -7,7 +7,7 @@
 
 import { type Stats, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
-import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
 /** Poll interval. A change is reported after one to two intervals. */
 export const POLL_INTERVAL_MS = 1_000;

@@ -5,7 +5,7 @@
 // this node's own list does. A member with a different list is reported as `behind`. Fingerprints are sent
 // only over authenticated links.
 
-import { equalLists } from "../../base/acl-grants.ts";
+import { equalLists } from "../../base/connection/acl-grants.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { MEMBERS_MAX } from "../../core/messages/limits.ts";
 import type { MemberStatus, SecretsStatus } from "../../core/status.ts";

@@ -5,9 +5,9 @@
 // and delete the old secret.
 
 import { CacheError } from "../../base/errors.ts";
-import { redactFileName, SECRET_BYTES_MIN } from "../../base/redact.ts";
-import { fingerprint, SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
-import { readText, UNREADABLE } from "../../io/text-file.ts";
+import { redactFileName, SECRET_BYTES_MIN } from "../../base/text/redact.ts";
+import { readText, UNREADABLE } from "../../io/os/text-file.ts";
+import { fingerprint, SECRETS_MAX, type SecretList } from "../../io/security/auth-proofs.ts";
 
 const SECRET_BYTES_MAX = 1024;
 /** Why a file or variable that is not blank may still yield no secret. */

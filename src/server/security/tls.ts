@@ -1,10 +1,10 @@
 // Loads a node's TLS certificates and builds its servers' TLS options (TLS 1.2 or later). A client
-// certificate is requested on every connection, but required only of nodes (`io/link-acceptor.ts`).
+// certificate is requested on every connection, but required only of nodes (`io/links/link-acceptor.ts`).
 
 import { createSecureContext, type SecureContextOptions, type TlsOptions } from "node:tls";
 import { CacheError } from "../../base/errors.ts";
-import { isPem, pemText } from "../../io/pem.ts";
-import { requireChannelBinding } from "../../io/tls-channel-binding.ts";
+import { isPem, pemText } from "../../io/security/pem.ts";
+import { requireChannelBinding } from "../../io/security/tls-channel-binding.ts";
 import { readTextFile } from "./secret.ts";
 
 /** Certificates in PEM. With them, all connections use TLS, and those between nodes use mutual TLS. */

@@ -5,9 +5,9 @@
 // ["api:"]}]}
 //
 // `keys` holds authentication keys, derived one-way from the user's secret (`ringhold user`; see
-// `io/auth-proofs.ts`). It has two items while that secret is rotated. `prefixes` limits the cache keys that
-// the user may access; "" allows all. Unknown fields are errors, so that a mistyped restriction is not
-// silently ignored. A file with any error is rejected as a whole.
+// `io/security/auth-proofs.ts`). It has two items while that secret is rotated. `prefixes` limits the cache
+// keys that the user may access; "" allows all. Unknown fields are errors, so that a mistyped restriction is
+// not silently ignored. A file with any error is rejected as a whole.
 
 import {
   COMMAND_CLASSES,
@@ -15,8 +15,9 @@ import {
   type Grants,
   PREFIX_BYTES_MAX,
   PREFIXES_MAX,
-} from "../../base/acl-grants.ts";
+} from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
+import { UNREADABLE } from "../../io/os/text-file.ts";
 import {
   deriveUserKey,
   PROOF_BYTES,
@@ -24,8 +25,7 @@ import {
   USER_KEYS_MAX,
   type User,
   type UserKey,
-} from "../../io/auth-proofs.ts";
-import { UNREADABLE } from "../../io/text-file.ts";
+} from "../../io/security/auth-proofs.ts";
 import { readTextFile } from "./secret.ts";
 
 /** A users file with more users than this is rejected. */

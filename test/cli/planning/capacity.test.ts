@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT } from "../../../src/base/ids.ts";
 import { amount } from "../../../src/cli/options.ts";
 import { type Demand, estimateFreeCapacity, planCapacity } from "../../../src/cli/planning/capacity.ts";
 import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 
 const GIB = 1024 ** 3;
 const DEMAND: Demand = {

@@ -1,14 +1,14 @@
 // Tests the preview of what a ring change would move: its figures against real rings, and its text.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { renderPlan } from "../../../src/cli/output/ring-table.ts";
 import { type MemberLoad, planChange, type RingPlanInput } from "../../../src/cli/planning/ring-plan.ts";
 import { parseSimulated } from "../../../src/cli/planning/simulate-ring-change.ts";
 import type { LayoutMember } from "../../../src/core/ring/layout.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 
 let hashes: Hashes;
 

@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { untilInterrupted } from "../../../src/cli/process/signals.ts";
 
-vi.mock("../../../src/io/clock.ts", () => ({ monotonicMs: () => performance.now() }));
+vi.mock("../../../src/io/time/clock.ts", () => ({ monotonicMs: () => performance.now() }));
 
 afterEach(() => {
   vi.useRealTimers();

@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer, Socket } from "node:net";
 import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Cache } from "../../../src/client/api/cache.ts";
 import { connect } from "../../../src/client/api/connect.ts";
 import { wallMsOf } from "../../../src/core/cluster/hybrid-clock.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { SEEDS_MAX } from "../../../src/base/address.ts";
-import { Prng } from "../../../src/base/prng.ts";
+import { SEEDS_MAX } from "../../../src/base/connection/address.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import { ConnectionPool } from "../../../src/client/connections/connection-pool.ts";
 import { CLIENT_TIMING } from "../../../src/client/requests/timeouts-and-limits.ts";
 import type { ClientEffect } from "../../../src/client/state-machine-types.ts";

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { GROUP_READS_MAX } from "../../../src/client/requests/read-group.ts";
 import type { GetReply } from "../../../src/core/messages/replies.ts";
 import { budget } from "../../support/budget.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
-import { Prng } from "../../../src/base/prng.ts";
 import type { ConnectionPool } from "../../../src/client/connections/connection-pool.ts";
 import type { TopologyView } from "../../../src/client/connections/topology-view.ts";
 import { Router } from "../../../src/client/requests/router.ts";

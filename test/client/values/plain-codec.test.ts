@@ -5,7 +5,7 @@ import { inspect } from "node:util";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CacheError } from "../../../src/base/errors.ts";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import { FastMsgpackDecoder, NOT_PLAIN } from "../../../src/client/values/fast-msgpack-decoder.ts";
 import { FastMsgpackEncoder } from "../../../src/client/values/fast-msgpack-encoder.ts";
 import { packGeneral, unpackGeneral } from "../../../src/client/values/full-msgpack-codec.ts";

@@ -4,7 +4,7 @@ import { inspect } from "node:util";
 import fc from "fast-check";
 import { Unpackr } from "msgpackr";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import { unpackGeneral } from "../../../src/client/values/full-msgpack-codec.ts";
 import { hasRecords } from "../../../src/client/values/msgpack-record-format.ts";
 import { decodeValue, encodeValue } from "../../../src/client/values/value-codec.ts";

@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
 import { SlotStates } from "../../../src/core/cluster/slot-states.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 
 const SELF = "a" as MemberId;
 let hashes: Hashes;

@@ -2,9 +2,9 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { asciiBytes, asciiText } from "../../../src/base/ascii.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
-import { Prng } from "../../../src/base/prng.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
+import { asciiBytes, asciiText } from "../../../src/base/text/ascii.ts";
 import { Collection } from "../../../src/core/collections/collection.ts";
 import {
   COLLECTION_KINDS,
@@ -35,7 +35,7 @@ import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { isLive } from "../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { applyEdit } from "../../../src/core/write/collection-edits.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { encodeFrame } from "../../../src/wire/codec.ts";
 import { budget } from "../../support/budget.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";

@@ -1,15 +1,15 @@
 // Tests which node coordinates a request, and which replicas supply the answer.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Forward } from "../../../src/core/messages/forwarding.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { NOT_ALONE } from "../../../src/core/read/reads.ts";
 import { asPinned, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
 import { at, entry, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";

@@ -20,7 +20,7 @@ import {
   type PollRequest,
   type Topic,
 } from "../../../src/core/messages/subscriptions.ts";
-import type { Access } from "../../../src/io/link.ts";
+import type { Access } from "../../../src/io/links/link.ts";
 import { denialReason } from "../../../src/server/security/authorization.ts";
 
 const NOW = { monoMs: 0, wallMs: 0 };

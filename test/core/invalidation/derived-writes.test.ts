@@ -1,13 +1,13 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import { asciiBytes } from "../../../src/base/ascii.ts";
-import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
+import { asciiBytes } from "../../../src/base/text/ascii.ts";
 import { newestOf } from "../../../src/core/invalidation/invalidate-task.ts";
 import { type Change, type Entry, VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { PENDING_MAX } from "../../../src/core/replica/pending-cutoffs.ts";
 import { withAttributes } from "../../../src/core/shared/entry-attributes.ts";
 import { bareValue, withDataVersion, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

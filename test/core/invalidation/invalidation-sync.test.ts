@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Slot } from "../../../src/base/ids.ts";
 import {
   InvalidationSync,

@@ -1,13 +1,13 @@
 // Release 0.4.0 gave the tombstone of an invalidated value the version and origin of that value.
 
 import { expect, test } from "vitest";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Pull } from "../../../src/core/messages/replicas.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
 import { SlotCopyJob } from "../../../src/core/repair/slot-copy-job.ts";
 import { tombstoneOf } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
 
 const SOURCE = "b" as MemberId;

@@ -2,8 +2,8 @@
 // pending events happen in any order, and processes crash and are replaced at any moment. Thousands of runs
 // take one second.
 
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Prng } from "../../../src/base/prng.ts";
 import type { BootstrapElection } from "../../../src/core/membership/bootstrap-election.ts";
 import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
-import { Prng } from "../../../src/base/prng.ts";
 import { LaggingMembers } from "../../../src/core/membership/lagging-members.ts";
 import { MemberTable } from "../../../src/core/membership/member-table.ts";
 import { recordOf } from "./records.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { Prng } from "../../../src/base/prng.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
 import { Membership } from "../../../src/core/membership/membership.ts";
 import type { GossipMessage, MemberRecord, RingState, Update } from "../../../src/core/messages/members.ts";

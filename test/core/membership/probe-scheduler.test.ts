@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { Prng } from "../../../src/base/prng.ts";
 import {
   type ProbeAction,
   ProbeScheduler,

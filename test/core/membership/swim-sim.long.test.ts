@@ -3,8 +3,8 @@
 // that a seed always produces the same run.
 
 import { describe, expect, test } from "vitest";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { RingId } from "../../../src/base/ids.ts";
-import { Prng } from "../../../src/base/prng.ts";
 import type { MembershipOptions } from "../../../src/core/options.ts";
 import { type SimNode, SwimSim, settledSim } from "./swim-sim.ts";
 

@@ -3,9 +3,9 @@
 // `digest` is a hash of all events, so two runs of one seed can be compared. Messages are cloned in transit,
 // as if they had been serialized.
 
-import { Heap } from "../../../src/base/heap.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
-import { Prng } from "../../../src/base/prng.ts";
+import { Heap } from "../../../src/base/structures/heap.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
 import { Membership, type SelfPatch } from "../../../src/core/membership/membership.ts";
 import type { GossipMessage, MemberRecord, RingState } from "../../../src/core/messages/members.ts";

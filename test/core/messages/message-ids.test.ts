@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import { MessageIds } from "../../../src/core/messages/message-ids.ts";
 
 describe("MessageIds", () => {

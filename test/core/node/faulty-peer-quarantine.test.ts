@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
 import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { GossipMessage, MemberRecord } from "../../../src/core/messages/members.ts";
@@ -12,7 +12,7 @@ import {
   OFFENCES_MAX,
   QUARANTINE_MS,
 } from "../../../src/core/node/faulty-peer-quarantine.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 

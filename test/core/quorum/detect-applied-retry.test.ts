@@ -2,14 +2,14 @@
 // `a` has not, and `c` is unreachable.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Decide } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { retryOutcomeOf } from "../../../src/core/quorum/detect-applied-retry.ts";
 import type { Answer } from "../../../src/core/quorum/read-round.ts";
 import { NO_MEMBER } from "../../../src/core/replica/replica.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

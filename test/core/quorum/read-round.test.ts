@@ -1,12 +1,12 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ReadReplicaReply } from "../../../src/core/messages/replicas.ts";
 import { type Answer, newestOf } from "../../../src/core/quorum/read-round.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { LAST_REPLICA_WAIT_MS } from "../../../src/core/shared/failover-timing.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { entry, type FixtureOptions, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

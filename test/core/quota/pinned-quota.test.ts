@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { pinnedGrowth } from "../../../src/core/quota/pinned-write-size.ts";
 import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, entry, makeFixture } from "../fixture.ts";
 import { setTo } from "../trio.ts";
 

@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, entry, type FixtureOptions, SELF, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { successorId } from "../../../src/base/cluster-id.ts";
+import { successorId } from "../../../src/base/connection/cluster-id.ts";
 import { canMerge, mustYield } from "../../../src/core/recovery/merge-rules.ts";
 import type { ClusterStanding } from "../../../src/core/state-machine.ts";
 

@@ -1,8 +1,8 @@
 // Tests how one node (`a`) schedules the copying of missing slot data from real replicas.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Pull, PullLoaded, PullNewer } from "../../../src/core/messages/replicas.ts";
 import { CopyScheduler } from "../../../src/core/repair/copy-scheduler.ts";
@@ -11,7 +11,7 @@ import { prepareChange, preparedOver, recordKeyOf } from "../../../src/core/repl
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, entry, makeFixture, SELF, sent, version } from "../fixture.ts";
 
 const SLOT = slotOfKey("k");

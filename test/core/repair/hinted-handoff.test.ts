@@ -1,11 +1,11 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Decide } from "../../../src/core/messages/replicas.ts";
 import { NO_OPERATION } from "../../../src/core/replica/deduplication-table.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
 
 const TARGET = "b" as MemberId;

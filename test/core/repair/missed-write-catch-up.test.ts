@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { CatchUpReply } from "../../../src/core/messages/replicas.ts";
 import { MissedWriteCatchUp } from "../../../src/core/repair/missed-write-catch-up.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, makeFixture, SELF, sent } from "../fixture.ts";
 
 const B = "b" as MemberId;

@@ -1,15 +1,15 @@
 // Tests the copying of hash slots to one node (`a`) from replicas that run the real request handler.
 
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { allSlots, type MemberId, type Slot } from "../../../src/base/ids.ts";
 import { PULL_ENTRIES_MAX } from "../../../src/core/messages/limits.ts";
 import type { Pull } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
 import { type CopyJob, SlotCopyJob } from "../../../src/core/repair/slot-copy-job.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
 
 const SLOT = slotOfKey("k");

@@ -1,12 +1,12 @@
 // Tests each rule that a replica follows. The numbers in the titles refer to the list in replica.ts.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { at, entry, makeFixture, SELF, version } from "../fixture.ts";
 
 const FROM = "b" as MemberId;

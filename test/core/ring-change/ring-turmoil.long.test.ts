@@ -1,13 +1,13 @@
 // Tests ring changes that fail half-way: no acknowledged write may be lost, and service must continue.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { LiveClusterView } from "../../../src/core/liveness/live-cluster-view.ts";
 import type { NodeCoreInput } from "../../../src/core/options.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 
 let hashes: Hashes;

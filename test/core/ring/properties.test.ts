@@ -3,12 +3,12 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { mix32 } from "../../../src/base/hash.ts";
+import { mix32 } from "../../../src/base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { score } from "../../../src/core/ring/rendezvous-score.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
 import { computeCaps, computeShares } from "../../../src/core/ring/weighted-shares.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { budget } from "../../support/budget.ts";
 import { arbitraryMembers, member, plainMembers } from "./members.ts";
 import { slowOwners, slowReplicas } from "./slow-ring.ts";

@@ -1,11 +1,11 @@
 import { beforeAll, expect, it } from "vitest";
-import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 
 let hashes: Hashes;
 

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { hashCursor } from "../../../src/core/read/hash-cursor.ts";
 import { SCAN_HEADS_MAX, scanSlots } from "../../../src/core/read/key-scan.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
@@ -11,7 +11,7 @@ import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { positionOf, SlotWalk, STEP_ENTRIES_MAX } from "../../../src/core/store/slot-walk.ts";
 import { FrameBuffer } from "../../../src/disk/snapshot-format.ts";
 import { StoreEncoder } from "../../../src/disk/store-encoder.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { entry, makeFixture, version } from "../fixture.ts";
 
 const SLOT = slotOfKey("t");

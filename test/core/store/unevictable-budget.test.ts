@@ -1,11 +1,11 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import type { MergeOptions } from "../../../src/core/store/store.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { entry, version } from "../fixture.ts";
 
 const BYTES_MAX = 2 ** 20;

@@ -1,14 +1,14 @@
 // Tests how a replica handles a write that a client sends to it directly, without a coordinator.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { BATCH_SEQ_MIN, PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { originOfClient } from "../../../src/core/write/fast-path-handler.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { entry, sent, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
 

@@ -1,13 +1,13 @@
 // Retries that arrive after replicas have dropped their records, and first attempts that a retry overtook.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { Change, Entry } from "../../../src/core/messages/values.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
 

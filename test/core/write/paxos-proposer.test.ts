@@ -1,8 +1,8 @@
 // Tests Paxos writes with scripted message loss and delay. The simulator covers random interleavings.
 
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
@@ -12,7 +12,7 @@ import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { withDataVersion, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
 

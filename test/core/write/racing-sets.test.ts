@@ -2,9 +2,9 @@
 // balancer cause this, because each sends all its writes to whichever node it was given.
 
 import { expect, test } from "vitest";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { Input } from "../../../src/core/state-machine.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { loadHashes } from "../../../src/io/hashing/hashes.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 
 const RACES = 40;

@@ -7,14 +7,14 @@ import type { Failure } from "../../../src/core/messages/replies.ts";
 import type { Ping } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import type { Input } from "../../../src/core/state-machine.ts";
-import type { Link, LinkHandlers } from "../../../src/io/link.ts";
+import type { Link, LinkHandlers } from "../../../src/io/links/link.ts";
 import { PeerLinks } from "../../../src/server/links/peer-links.ts";
 import { CAPABILITIES } from "../../../src/wire/handshake.ts";
 import { recordOf } from "../../core/membership/records.ts";
 import { FIRST_TRY } from "../../first-try.ts";
 import { FakeLink } from "../fakes.ts";
 
-vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-timers.ts"));
+vi.mock("../../../src/io/time/real-timers.ts", () => import("../../support/global-timers.ts"));
 
 const N2 = "n2" as MemberId;
 const PING: Ping = { kind: "ping", sentMs: 1 };

@@ -9,7 +9,7 @@ import {
 } from "../../../src/server/links/peer-send-queue.ts";
 import { FakeLink } from "../fakes.ts";
 
-vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-timers.ts"));
+vi.mock("../../../src/io/time/real-timers.ts", () => import("../../support/global-timers.ts"));
 
 /** Builds a send queue whose connection attempts the test settles. Jitter is fixed at its maximum. */
 function setUp(limits = CHANNEL_LIMITS) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import { HotKeys } from "../../../src/server/observability/hot-keys.ts";
 import { MetricWriter } from "../../../src/server/observability/metric-writer.ts";
 

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { LogSink } from "../../../src/server/observability/log-sink.ts";
 
-vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-timers.ts"));
+vi.mock("../../../src/io/time/real-timers.ts", () => import("../../support/global-timers.ts"));
 
 /** A fake file that accepts a limited number of bytes, and then throws as a full pipe or disk does. */
 class LimitedFile {

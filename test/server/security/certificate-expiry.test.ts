@@ -4,7 +4,7 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from "vitest";
-import * as clock from "../../../src/io/clock.ts";
+import * as clock from "../../../src/io/time/clock.ts";
 import { Credentials } from "../../../src/server/security/credentials.ts";
 import { Authority, type Certificate } from "../../support/authority.ts";
 

@@ -5,7 +5,7 @@
 // node that assigned the version) or a replica of the key crashed, those that every replica has already
 // replaced, and values with a ttl once a replica's clock has been wrong.
 
-import { slotOfKey } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { RingId } from "../../../src/base/ids.ts";
 import type { Decide } from "../../../src/core/messages/replicas.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";

@@ -1,7 +1,7 @@
 // Split-brain checker for bootstrap: nodes that can reach each other never form two clusters.
 // The checker sees the state of every process.
 
-import { areRivals } from "../../../src/base/cluster-id.ts";
+import { areRivals } from "../../../src/base/connection/cluster-id.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";

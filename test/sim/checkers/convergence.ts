@@ -1,6 +1,6 @@
 // Convergence checker: once the cluster is idle, all replicas of a key hold the same version.
 
-import { slotOfKey } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { EPOCH_MS } from "../clock.ts";
 import type { World } from "../world.ts";

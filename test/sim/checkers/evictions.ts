@@ -1,7 +1,7 @@
 // Checks member evictions against the injected faults: the evicted node must have been unreachable, and the
 // evicting node must be on the majority side.
 
-import { isSameMachine } from "../../../src/base/address.ts";
+import { isSameMachine } from "../../../src/base/connection/address.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";

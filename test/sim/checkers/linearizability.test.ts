@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { checkRegister, type RegisterOperation } from "../../../cluster/linearizability.ts";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import { isLinearizableByForce } from "./brute-force.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;

@@ -1,8 +1,8 @@
 // Checks ring invariants: equal ring IDs mean equal members and so equal tables, and every table has distinct
 // replicas for each slot and respects the share caps. Keeps the rings by ID for the other checkers.
 
-import type { Hashes } from "../../../src/base/hash.ts";
-import { slotOfKey } from "../../../src/base/hash.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { isInRing } from "../../../src/core/messages/members.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";

@@ -1,7 +1,7 @@
 // No call fails through an everyday fault, at a light load, with default options and the default timeout.
 // `test/integration/availability.long.test.ts` checks the same on real processes.
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { describeRecorded } from "../history.ts";
 import { finish } from "../judge.ts";
 import { prngFor } from "../randomness.ts";

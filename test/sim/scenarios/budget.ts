@@ -1,7 +1,7 @@
 // Stores that fill with what cannot be evicted (`src/core/store/unevictable-budget.ts`).
 
-import { slotOfKey } from "../../../src/base/hash.ts";
-import type { Prng } from "../../../src/base/prng.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { LOCK_KEPT_MS, withMetadata } from "../../../src/core/shared/entry-metadata.ts";

@@ -1,7 +1,7 @@
 // Cluster bootstrap: identically configured nodes form one cluster under faults, and again after all of them
 // have crashed.
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { finish } from "../judge.ts";
 import { prngFor } from "../randomness.ts";
 import type { Scenario } from "../run-seed.ts";

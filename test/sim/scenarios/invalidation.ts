@@ -1,7 +1,7 @@
 // Removals beside other writes (`../removers.ts` has the checks), and nodes and snapshots that miss
 // invalidations whose rules the other nodes then retire (`../invalidators.ts`).
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { WRITE_MODES } from "../../../src/core/messages/values.ts";
 import { scheduleFaults } from "../faults.ts";
 import { Invalidators } from "../invalidators.ts";

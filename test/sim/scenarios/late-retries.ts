@@ -1,7 +1,7 @@
 // Clients with long timeouts lose their replies and are cut off. When they retry, other writes have
 // overflowed the deduplication tables, or transaction records have expired.
 
-import { slotOfKey } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { CollectionCallers } from "../collection-callers.ts";
 import { finish } from "../judge.ts";

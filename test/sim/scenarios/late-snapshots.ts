@@ -1,6 +1,6 @@
 // Full restarts in which the cluster serves before all snapshots have arrived.
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { Operation } from "../client-adapter.ts";
 import { describeRecorded } from "../history.ts";
 import { callAll, loadKeys } from "../load.ts";

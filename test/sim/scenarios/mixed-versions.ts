@@ -17,7 +17,7 @@
 // (`full-load.ts`), a value that anti-entropy discards below a floor counts as evicted (`world.ts`), and a
 // value that one replica evicted may stay on the others (`checkers/convergence.ts`).
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { EXACT, LOADS, PURGES, TRANSACTIONS } from "../../../src/core/messages/capabilities.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";

@@ -1,7 +1,7 @@
 // Network partitions: two nodes against three, for seconds or minutes, and flapping one-way cuts.
 
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Prng } from "../../../src/base/prng.ts";
 import type { ClientProcess } from "../client-process.ts";
 import { describeRecorded } from "../history.ts";
 import { finish } from "../judge.ts";

@@ -7,7 +7,7 @@
 // 3. A lock has one holder and rising tokens, in the seeds in which at most one side of a partition serves.
 // 4. After each change the cluster returns to service without an operator.
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { RECOVER_MODES, type RecoverMode } from "../../../src/core/options.ts";
 import { checkNoStaleReads } from "../checkers/registers.ts";
 import { describeRecorded, type Recorded } from "../history.ts";

@@ -1,7 +1,7 @@
 // A node loses all its connections and gets them back one by one, as TCP's timers make it. Clients always
 // reach a quorum of every key, so default reads must see every acknowledged write.
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { finish } from "../judge.ts";
 import { prngFor } from "../randomness.ts";
 import type { Scenario } from "../run-seed.ts";

@@ -2,7 +2,7 @@
 // supervisor, which restarts the program in place. No replacement waits for the grace period, and no
 // acknowledged write is lost.
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { describeRecorded } from "../history.ts";
 import { finish } from "../judge.ts";
 import { loadKeys, readLoadedKeys } from "../load.ts";

@@ -2,7 +2,7 @@
 // a pause or the next change. Some runs also change weights and zones. Runs are short, for thousands of
 // seeds.
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { ClientProcess } from "../client-process.ts";
 import { describeRecorded } from "../history.ts";
 import { finish } from "../judge.ts";

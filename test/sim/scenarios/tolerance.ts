@@ -5,8 +5,8 @@
 // 3. As many lose their data as the mode allows, namely those that have the last writes: nothing is lost.
 // 4. One more loses its data: the cluster serves again, and returns no value from before those writes.
 
-import { slotOfKey } from "../../../src/base/hash.ts";
-import type { Prng } from "../../../src/base/prng.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { NO_PAYLOAD, packRecords } from "../../../src/core/collections/collection-format.ts";
 import type { WriteMode } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";

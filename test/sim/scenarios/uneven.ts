@@ -1,7 +1,7 @@
 // Clusters with uneven zones and weights. Seeds with full stores also have uneven memory (`full-load.ts`).
 
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { allSlots } from "../../../src/base/ids.ts";
-import type { Prng } from "../../../src/base/prng.ts";
 import { weighZones, type Zoned } from "../../../src/core/shared/zone-placement-rule.ts";
 import { finish } from "../judge.ts";
 import { loadKeys } from "../load.ts";

@@ -1,7 +1,7 @@
 // Warm restarts: nodes write snapshots and restart from them, one at a time and all at once.
 
-import { slotOfKey } from "../../../src/base/hash.ts";
-import type { Prng } from "../../../src/base/prng.ts";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { wallMsOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import { isForgettingVersion } from "../../../src/core/replica/clear-after-majority-loss.ts";
 import { EPOCH_MS } from "../clock.ts";

@@ -1,7 +1,7 @@
 // Clients watch keys on full stores during a series of faults. The watchers are checked after each fault, so
 // that a gap reported later cannot excuse an event that was missed earlier.
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { type FaultKind, scheduleFaults } from "../faults.ts";
 import { finish } from "../judge.ts";
 import { ObservedStore } from "../observed-store.ts";

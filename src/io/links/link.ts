@@ -1,0 +1,156 @@
+// Links: authenticated WebSocket connections that carry messages. This file has their interfaces. Callers see
+// only messages: encoding, batching, the handshake and slow readers are handled below them. `link-dial.ts`
+// opens links, `link-acceptor.ts` accepts them, `link-handshake.ts` authenticates both sides, and
+// `websocket-link.ts` is the established link.
+
+import type { Grants } from "../../base/connection/acl-grants.ts";
+import type { Message, Path } from "../../core/messages/message.ts";
+import type { ClusterStanding } from "../../core/state-machine.ts";
+import type { LinkLimits } from "../../wire/limits.ts";
+import type { SecretBytes, SecretList } from "../security/auth-proofs.ts";
+
+/** The identity that this process presents to its peer in the handshake. */
+export interface LocalIdentity {
+  readonly role: "client" | "node";
+  /** The cluster's name. A client may pass "" to accept any cluster. */
+  readonly clusterName: string;
+  /** The cluster ID; "" while it is unknown, in which case any cluster is accepted. */
+  readonly genesisId: string;
+  /** A node's member id; "" for a client. */
+  readonly id: string;
+  /** The node's generation, which grows with each restart; 0 for a client. */
+  readonly generation: number;
+  /** The node's advertised `host:port`; "" for a client. */
+  readonly address: string;
+  /** The client's ID, a positive safe integer; 0 for a node. */
+  readonly clientId: number;
+  /** The cluster's replication factor; 0 for a client. */
+  readonly replicas: number;
+  /** Whether the node has loaded a snapshot. @default false */
+  readonly isWarm?: boolean;
+  /** Whether clients must send every write to a coordinator, which checks it against the memory quota. */
+  readonly needsAdmission?: boolean;
+  /** What a node says about its cluster, in case the peer is in another one. */
+  readonly standing?: ClusterStanding | undefined;
+}
+
+/** A client's identity. An omitted cluster name or cluster ID matches any cluster. */
+export function clientIdentity({
+  clientId,
+  clusterName = "",
+  genesisId = "",
+}: Pick<LocalIdentity, "clientId"> &
+  Partial<Pick<LocalIdentity, "clusterName" | "genesisId">>): LocalIdentity {
+  const noNode = { id: "", generation: 0, address: "", replicas: 0 };
+  return { role: "client", clusterName, genesisId, clientId, ...noNode };
+}
+
+/** The identity that the peer presented; authenticated if a secret is set. */
+export interface RemoteIdentity extends LocalIdentity {
+  /** The protocol version both sides speak on this link. */
+  readonly protocol: number;
+  /** Capabilities that both sides have. */
+  readonly capabilities: readonly string[];
+  readonly access: Access;
+}
+
+/** The authenticated principal of a link. Fixed for the link's lifetime, whatever a message claims. */
+export interface Access {
+  /** The user that the connecting side logged in as; "" for the cluster's secret, or if no secret is set. */
+  readonly user: string;
+  /** The user's permissions; `undefined` permits everything. */
+  readonly grants: Grants | undefined;
+  /**
+   * Fingerprints (short hashes) of the secrets or the user key with which the peer authenticated. Empty if
+   * authentication is off. Also empty at the client's end of a connection that logged in as a user.
+   */
+  readonly provedBy: readonly string[];
+}
+
+/** The unrestricted access of a link to a node that has no secret. */
+export const OPEN_ACCESS: Access = Object.freeze({
+  user: "",
+  grants: undefined,
+  provedBy: Object.freeze([]),
+});
+
+/** An established connection. After {@link LinkHandlers.onClose} all methods do nothing. */
+export interface Link {
+  readonly path: Path;
+  readonly remote: RemoteIdentity;
+  /** The `host:port` of the socket's remote end, for logs. */
+  readonly remoteAddress: string;
+  /** Queues a message for this event loop turn's frame. Its byte arrays must not change until it is sent. */
+  send(message: Message): void;
+  /** Bytes accepted by {@link send} that the operating system has not taken yet. */
+  readonly bufferedBytes: number;
+  readonly isOpen: boolean;
+  /** Flushes the queue and closes; destroys the socket after a second if the peer does not respond. */
+  close(): void;
+  /** Sends the queued messages now, instead of at the end of the event loop turn. */
+  flush?(): void;
+  /** From now on, holds a small batch of requests until `gapMs` after the previous frame. */
+  pace?(gapMs: number): void;
+  /** Destroys the connection at once. `reason` is passed to `onClose`. */
+  terminate(reason?: string): void;
+  /** Keeps the process alive (the default). */
+  ref(): void;
+  /** Lets the process exit while the link is open. */
+  unref(): void;
+}
+
+/** A link's callbacks. None of them may throw. */
+export interface LinkHandlers {
+  /**
+   * Receives one frame's validated messages, in order. Their byte arrays are views of the frame. Copy bytes
+   * that you store, or the whole frame stays in memory.
+   */
+  onMessages(messages: readonly Message[]): void;
+  /**
+   * Called exactly once, with this side's reason ("closed", "terminated", "protocol: ...", "slow reader") or
+   * else the peer's reason, if known.
+   */
+  onClose(reason: string): void;
+  /** Called at intervals while a large frame is crossing a slow link, in either direction. */
+  onProgress?(): void;
+  /** Called for a message that was not sent because it exceeds the frame size limit by itself. */
+  onOversized?(message: Message, reason: string): void;
+  /** Called with the messages just copied into a large outgoing frame. Their buffers may now be reused. */
+  onLargeWritten?(messages: readonly Message[]): void;
+}
+
+/** No-op handlers for a link that is closed as soon as it opens. */
+export const NO_HANDLERS: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
+
+/** Certificates in PEM. */
+export interface TlsOptions {
+  readonly cert?: string | Uint8Array | undefined;
+  readonly key?: string | Uint8Array | undefined;
+  readonly ca?: string | Uint8Array | undefined;
+}
+
+export interface DialOptions {
+  /** The node's `host:port`. */
+  readonly address: string;
+  /** Which of the host's IP addresses to dial. @default any that accepts the connection */
+  readonly ip?: string | undefined;
+  readonly path: Path;
+  readonly identity: LocalIdentity;
+  /** The secret, or a list with the current secret first. The peer needs to know only one of them. */
+  readonly secret?: SecretBytes | SecretList | undefined;
+  /** The user that owns the secret. @default "", which means the cluster's secret */
+  readonly user?: string | undefined;
+  /** Certificates for dialling with TLS (`wss:`). @default no TLS */
+  readonly tls?: TlsOptions | undefined;
+  /** One timeout for DNS lookup, connection and handshake together. */
+  readonly timeoutMs: number;
+  /** Aborting cancels the dial, which then rejects with ERR_CLOSED. */
+  readonly signal?: AbortSignal | undefined;
+  readonly limits?: LinkLimits | undefined;
+  /** Lets the process exit while the dial or the link is open. @default false */
+  readonly unref?: boolean | undefined;
+  /** Whether the link carries an operator's command, which a node full of clients accepts. @default false */
+  readonly isOperator?: boolean | undefined;
+  /** Called once, before the promise resolves and before any message is delivered. */
+  readonly onLink: (link: Link) => LinkHandlers;
+}

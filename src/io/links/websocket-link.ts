@@ -1,0 +1,503 @@
+// An established link over one WebSocket: batches outgoing messages, decodes incoming frames, and bounds
+// buffered data with backpressure.
+//
+// When a frame is sent:
+// - Client requests: at the end of the event loop turn, so that concurrent calls share a frame. While several
+//   requests are unanswered, a small batch waits up to 1 ms for a reply (like Nagle's algorithm). Without
+//   that wait, each small frame of replies would trigger another small frame of requests. The wait doubles
+//   while the node stays silent, so a node that is short of CPU time gets fewer, larger frames. So does one
+//   whose replies are late (`pace`). A full batch is sent at once, to keep the node busy.
+// - Replies to a client: as soon as all requests in the client's frame have been handled.
+// - Between nodes: at the end of the turn, since much of a turn's work goes to the same few links.
+//
+// The end of a turn is its check phase (`setImmediate`), after all callbacks and promise continuations and
+// before the loop waits again. So a lone message with nothing unanswered is not delayed.
+//
+// Bounds:
+// - A slow reader is disconnected when more than `outputBytesMax` is buffered for it.
+// - Backpressure: a node stops reading a client's requests while over 1 MiB of replies is buffered, and
+//   delivers large batches in portions. A client that asks for a lot is served as fast as it reads, instead
+//   of being disconnected.
+// - Connections with large replies are scheduled round-robin (`round-robin-scheduler.ts`), and share one
+//   limit on buffered output (`output-buffer-limit.ts`).
+
+import type { Socket } from "node:net";
+import type WebSocket from "ws";
+import type { Message, Path } from "../../core/messages/message.ts";
+import { STALL_MS } from "../../core/shared/failover-timing.ts";
+import { decodeFrame, encodeFrame, releaseFrame } from "../../wire/codec.ts";
+import type { FrameCost } from "../../wire/field-codecs.ts";
+import { FRAME_ITEMS_MAX, type LinkLimits } from "../../wire/limits.ts";
+import { costOf } from "../../wire/schema.ts";
+import type { OutputBufferLimit } from "../flow-control/output-buffer-limit.ts";
+import type { Writer } from "../flow-control/partial-frame-limit.ts";
+import type { ReadBarrier } from "../flow-control/read-barrier.ts";
+import type { RoundRobinScheduler } from "../flow-control/round-robin-scheduler.ts";
+import { watchTransfers } from "../flow-control/transfer-progress.ts";
+import { monotonicMs } from "../time/clock.ts";
+import { clearTimeout, setImmediate, setTimeout } from "../time/real-timers.ts";
+import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
+import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
+
+/** Close codes of RFC 6455, section 7.4.1. */
+export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003, policy: 1008 } as const;
+
+/** Milliseconds after `close()` until the socket is destroyed, if the peer does not close too. */
+const CLOSE_TIMEOUT_MS = 1_000;
+
+/** A frame's maximum overhead, in bytes and msgpack items, for its message array and protocol version. */
+const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
+
+/** After a frame of at least this size is sent, its buffer is returned to the encoder's pool. */
+const LARGE_FRAME_BYTES = 64 * 1024;
+
+// High and low watermarks of buffered output: reading pauses above the first and resumes below the second.
+// One megabyte keeps a 10 Gbit/s reader busy for a millisecond.
+const OUTPUT_HIGH_BYTES = 1024 * 1024;
+const OUTPUT_LOW_BYTES = 256 * 1024;
+/** Buffered output below this size does not count towards the node's limit for all connections. */
+const UNREAD_BYTES_MIN = 16 * 1024;
+
+// The most client requests that a node handles before it checks again whether the send buffer has room.
+const PORTION_MESSAGES_MAX = 1_024;
+/** Connections with replies above this size take turns (round-robin), so they cannot delay other clients. */
+const LARGE_REPLY_BYTES = 64 * 1024;
+/** Decay factor, per reply, of the remembered peak reply size. */
+const REPLY_PEAK_DECAY = 0.95;
+
+/** With this many requests queued, a client sends them without waiting for replies to its last frame. */
+const BATCH_MESSAGES = 64;
+/** With this many requests queued, a client sends them at once, even before the event loop turn ends. */
+const FULL_FRAME_MESSAGES = 128;
+/** How long a client delays a small batch of requests at first, and at most, while the node is silent. */
+const BATCH_DELAY_MS_MIN = 1;
+const BATCH_DELAY_MS_MAX = 16;
+/** With a longer gap between frames, a node would seem to have stalled. */
+const GAP_MS_MAX = STALL_MS / 2;
+/** A client delays requests to batch them only if it has sent more than this many since the last reply. */
+const FEW_MESSAGES = 4;
+/** A connection checks its send buffer limit after this many queued messages, and after each large one. */
+const CHECK_MESSAGES = 64;
+const CHECK_BYTES = 16 * 1024;
+
+/**
+ * Returns the `ws` options for both ends of a link. Frames are limited in size and number of fragments, and
+ * compression is off to prevent decompression bombs. The return type is inferred, because the type
+ * declarations of `ws` lack `maxFragments`, `maxBufferedChunks` and `closeTimeout`.
+ */
+export function webSocketLimits(maxPayload: number) {
+  return {
+    perMessageDeflate: false,
+    maxPayload,
+    maxFragments: 64,
+    // Limit the chunks (socket reads) buffered for one frame, so that a peer cannot waste memory by sending
+    // it byte by byte. One chunk per KiB is enough, because a TCP segment carries about 1.4 KiB.
+    maxBufferedChunks: Math.max(1_024, Math.ceil(maxPayload / 1_024)),
+    closeTimeout: CLOSE_TIMEOUT_MS,
+  };
+}
+
+export interface LinkParts {
+  readonly webSocket: WebSocket;
+  readonly socket: Socket;
+  readonly path: Path;
+  readonly remote: RemoteIdentity;
+  readonly limits: LinkLimits;
+  /** The scheduler and send buffer limit shared by a node's links to clients; `undefined` on other links. */
+  readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
+  /** Set on a node's links to clients. */
+  readonly barrier?: ReadBarrier | undefined;
+  /** Whether this side has opened the connection. */
+  readonly isDialler: boolean;
+  /** An optional set of open connections. This one adds itself when it starts, and leaves when it closes. */
+  readonly register: Set<WebSocketLink> | undefined;
+}
+
+/** A {@link Link} over a WebSocket. The owner calls {@link start} once, before anything else. */
+export class WebSocketLink implements Link, Writer {
+  readonly path: Path;
+  readonly remote: RemoteIdentity;
+  readonly remoteAddress: string;
+  readonly #parts: LinkParts;
+  /** Whether this is a client's end of the link, where small batches wait for replies. */
+  readonly #isClient: boolean;
+  #handlers: LinkHandlers | undefined;
+  #state: "open" | "closing" | "closed" = "open";
+  /** The first close reason that this side recorded, which `onClose` reports. */
+  #reason: string | undefined;
+  /** Unsent messages. Encoded, they take at most `#queuedBytes` bytes and `#queuedItems` msgpack items. */
+  #queue: Message[] = [];
+  #queuedBytes = 0;
+  #queuedItems = 0;
+  #isFlushDue = false;
+  /** Whether {@link #receive} is running, which flushes the queue when it ends. */
+  #isReceiving = false;
+  /** The socket's `bytesRead` at the end of the last complete frame. */
+  #bytesReadBefore: number;
+  /** The number of messages sent since the peer's last frame. */
+  #unanswered = 0;
+  #batchDelayMs = BATCH_DELAY_MS_MIN;
+  #gapMs = 0;
+  /** When the last frame was sent while {@link pace} asked for a gap. */
+  #sentMs = 0;
+  #batchTimer: NodeJS.Timeout | undefined;
+  #portion = 1;
+  /** The size of the largest recent reply to a read, used to predict reply sizes. Decays with each read. */
+  #replyBytesPeak = 0;
+  /** Client requests that were received but not yet handled, because the send buffer is full. */
+  #inbox: readonly Message[] = [];
+  #isDelivering = false;
+
+  constructor(parts: LinkParts) {
+    this.#parts = parts;
+    this.#isClient = parts.isDialler && parts.path === "client";
+    this.path = parts.path;
+    this.remote = parts.remote;
+    this.remoteAddress = `${parts.socket.remoteAddress ?? "unknown"}:${parts.socket.remotePort ?? 0}`;
+    this.#bytesReadBefore = parts.socket.bytesRead;
+  }
+
+  /** Starts receiving. Calls `onLink` first, so that no message arrives before the handlers are set. */
+  start(onLink: (link: Link) => LinkHandlers): void {
+    const { webSocket, socket, register, barrier = NO_BARRIER } = this.#parts;
+    register?.add(this);
+    webSocket.on("message", (data: Buffer, isBinary) =>
+      barrier.pass(() => this.#receive(data, isBinary), data.length),
+    );
+    webSocket.on("error", (error) => {
+      this.#reason ??= describeError(error);
+      this.#stopTraffic();
+    });
+    webSocket.on("close", (code, reason) =>
+      barrier.pass(() => this.#finish(describeClose(code, reason.toString()))),
+    );
+    watchTransfers(webSocket, socket, () => {
+      if (this.#state === "open") this.#handlers?.onProgress?.();
+    });
+    this.#handlers = onLink(this);
+  }
+
+  get bufferedBytes(): number {
+    return this.#queuedBytes + this.#parts.webSocket.bufferedAmount;
+  }
+
+  get isOpen(): boolean {
+    return this.#state === "open";
+  }
+
+  /**
+   * The size and stream offset of the frame being received, for detecting slow senders. The size is 0 while
+   * this side has paused reading, because the delay is then not the sender's fault.
+   */
+  get unfinished(): Writer["unfinished"] {
+    const { socket, webSocket } = this.#parts;
+    const bytes = webSocket.isPaused ? 0 : socket.bytesRead - this.#bytesReadBefore;
+    return { bytes, since: this.#bytesReadBefore };
+  }
+
+  send(message: Message): void {
+    if (this.#state !== "open") return;
+    const { bytes, items } = costOf(message);
+    if (message.kind === "got")
+      this.#replyBytesPeak = Math.max(bytes, REPLY_PEAK_DECAY * this.#replyBytesPeak);
+    const count = this.#queue.push(message);
+    this.#queuedBytes += bytes;
+    this.#queuedItems += items;
+    const mustCheck = count % CHECK_MESSAGES === 1 || bytes > CHECK_BYTES;
+    if (mustCheck && this.bufferedBytes > this.#parts.limits.outputBytesMax[this.path]) {
+      this.terminate("slow reader");
+    } else if (this.#isClient && count >= FULL_FRAME_MESSAGES) {
+      this.flush();
+    } else if (!this.#isFlushDue && !this.#isReceiving) {
+      this.#scheduleFlush();
+    }
+  }
+
+  /**
+   * Schedules sending for the end of this event loop turn. If a client still awaits replies to several
+   * requests, it delays a small batch instead.
+   */
+  #scheduleFlush(): void {
+    const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
+    const delayMs = Math.max(
+      isBusy && this.#queuedBytes < CHECK_BYTES ? this.#batchDelayMs : 0,
+      this.#gapMs > 0 && this.#queuedBytes < LARGE_FRAME_BYTES
+        ? this.#sentMs + this.#gapMs - monotonicMs()
+        : 0,
+    );
+    if (delayMs >= BATCH_DELAY_MS_MIN && this.#queue.length < BATCH_MESSAGES) {
+      this.#batchTimer ??= setTimeout(this.#onBatchDelay, delayMs);
+    } else {
+      this.#isFlushDue = true;
+      setImmediate(this.#onTurnEnd);
+    }
+  }
+
+  pace(gapMs: number): void {
+    this.#gapMs = Math.min(GAP_MS_MAX, gapMs);
+  }
+
+  readonly #onTurnEnd = (): void => this.flush();
+
+  readonly #onBatchDelay = (): void => {
+    this.#batchTimer = undefined;
+    this.#batchDelayMs = Math.min(BATCH_DELAY_MS_MAX, 2 * this.#batchDelayMs);
+    this.flush();
+  };
+
+  close(): void {
+    if (this.#state !== "open") return;
+    this.flush();
+    this.#close(CLOSE_CODES.normal, "closed");
+  }
+
+  terminate(reason = "terminated"): void {
+    if (this.#state === "closed") return;
+    this.#reason ??= reason;
+    this.#stopTraffic();
+    this.#parts.webSocket.terminate();
+  }
+
+  ref(): void {
+    this.#parts.socket.ref();
+  }
+
+  unref(): void {
+    this.#parts.socket.unref();
+  }
+
+  /** Sends the queued messages, in as many frames as needed. */
+  flush(): void {
+    this.#isFlushDue = false;
+    if (this.#state !== "open" || this.#queue.length === 0) return;
+    if (this.#batchTimer !== undefined) {
+      clearTimeout(this.#batchTimer);
+      this.#batchTimer = undefined;
+    }
+    const queue = this.#queue;
+    const bytesMax = this.#parts.limits.frameBytesMax[this.path];
+    const fits =
+      this.#queuedBytes + FRAME_COST.bytes <= bytesMax &&
+      this.#queuedItems + FRAME_COST.items <= FRAME_ITEMS_MAX;
+    this.#queue = [];
+    this.#queuedBytes = 0;
+    this.#queuedItems = 0;
+    this.#unanswered += queue.length;
+    if (this.#gapMs > 0) this.#sentMs = monotonicMs();
+    if (fits) this.#sendFrame(queue);
+    else this.#sendInParts(queue, bytesMax);
+    this.#noteUnread();
+  }
+
+  #sendInParts(queue: readonly Message[], bytesMax: number): void {
+    let batch: Message[] = [];
+    let { bytes, items } = FRAME_COST;
+    for (const message of queue) {
+      const cost = costOf(message);
+      if (batch.length > 0 && (bytes + cost.bytes > bytesMax || items + cost.items > FRAME_ITEMS_MAX)) {
+        this.#sendFrame(batch);
+        batch = [];
+        ({ bytes, items } = FRAME_COST);
+      }
+      batch.push(message);
+      bytes += cost.bytes;
+      items += cost.items;
+    }
+    this.#sendFrame(batch);
+  }
+
+  #sendFrame(batch: readonly Message[]): void {
+    const { webSocket, socket, limits, isDialler } = this.#parts;
+    const frame = encodeFrame(batch);
+    if (frame.length > limits.frameBytesMax[this.path]) {
+      // Batches are already split to fit the frame size limit, so this is a single oversized message.
+      for (const message of batch) {
+        this.#handlers?.onOversized?.(message, `a ${message.kind} of ${frame.length} bytes`);
+      }
+      return;
+    }
+    if (frame.length <= SHORT_FRAME_BYTES_MAX && this.#isFlowing()) {
+      socket.write(shortFrame(frame, isDialler));
+      return;
+    }
+    if (frame.length < LARGE_FRAME_BYTES) {
+      webSocket.send(frame, this.#onSent);
+      return;
+    }
+    this.#handlers?.onLargeWritten?.(batch);
+    webSocket.send(frame, () => {
+      releaseFrame(frame);
+      this.#onSent();
+    });
+  }
+
+  /** Whether the socket has no backpressure. A small frame can then be sent without a completion callback. */
+  #isFlowing(): boolean {
+    const { webSocket } = this.#parts;
+    return webSocket.readyState === webSocket.OPEN && webSocket.bufferedAmount === 0 && !webSocket.isPaused;
+  }
+
+  /** Reports this link's buffered bytes to the limit that all of a node's client connections share. */
+  #noteUnread(): void {
+    const { sharing, webSocket } = this.#parts;
+    if (sharing === undefined) return;
+    const bytes = this.#state === "open" ? webSocket.bufferedAmount : 0;
+    sharing.unread.setBuffered(this, bytes > UNREAD_BYTES_MIN ? bytes : 0);
+  }
+
+  /** The OS has accepted a frame, so there may be room for more replies. */
+  readonly #onSent = (): void => {
+    this.#noteUnread();
+    if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#scheduleDelivery();
+  };
+
+  #receive(data: Uint8Array, isBinary: boolean): void {
+    if (this.#state !== "open") return;
+    // Reading `bytesRead` is slow, so do it only where it is needed: on a node's connections to clients.
+    if (this.#parts.sharing !== undefined) this.#bytesReadBefore = this.#parts.socket.bytesRead;
+    this.#unanswered = 0;
+    this.#batchDelayMs = BATCH_DELAY_MS_MIN;
+    this.#isReceiving = true;
+    this.#take(data, isBinary);
+    this.#isReceiving = false;
+    if (this.#queue.length === 0) return;
+    if (this.#parts.sharing !== undefined) this.flush();
+    // Except on a node's link to a client, send later, so that further outgoing messages can share the frame.
+    else if (!this.#isFlushDue) this.#scheduleFlush();
+  }
+
+  #take(data: Uint8Array, isBinary: boolean): void {
+    if (!isBinary) {
+      this.#close(CLOSE_CODES.notBinary, "protocol: a text frame");
+      return;
+    }
+    const decoded = decodeFrame(data, { path: this.path, from: this.remote.role });
+    if (!decoded.ok) {
+      this.#close(CLOSE_CODES.protocolError, `protocol: ${decoded.reason}`);
+    } else if (this.#parts.sharing !== undefined) {
+      if (this.#inbox.length === 0) this.#inbox = decoded.messages;
+      else this.#inbox = [...this.#inbox, ...decoded.messages];
+      this.#scheduleDelivery();
+    } else if (decoded.messages.length > 0) {
+      this.#handlers?.onMessages(decoded.messages);
+    }
+  }
+
+  #hasLargeReplies(): boolean {
+    return this.#replyBytesPeak > LARGE_REPLY_BYTES;
+  }
+
+  /** Handles the received requests: at once, or in this link's round-robin turn if its replies are large. */
+  #scheduleDelivery(): void {
+    const { sharing } = this.#parts;
+    if (sharing === undefined || !this.#hasLargeReplies()) {
+      this.#deliver();
+      return;
+    }
+    // Stop reading until the round-robin scheduler runs this link.
+    this.#setPaused(true);
+    sharing.turns.next(this.#deliver);
+  }
+
+  /** Hands received requests to the node while the send buffer has room. Returns the bytes of the replies. */
+  readonly #deliver = (): number => {
+    if (this.#isDelivering || this.#state !== "open") return 0;
+    this.#isDelivering = true;
+    const bytesBefore = this.#queuedBytes;
+    let start = 0;
+    do {
+      if (start >= this.#inbox.length || !this.#hasRoom()) break;
+      const isAll = start === 0 && this.#inbox.length <= this.#portion;
+      const portion = isAll ? this.#inbox : this.#inbox.slice(start, start + this.#portion);
+      start += portion.length;
+      this.#handlers?.onMessages(portion);
+      this.#choosePortion();
+    } while (!this.#hasLargeReplies());
+    this.#inbox = start < this.#inbox.length ? this.#inbox.slice(start) : NO_MESSAGES;
+    this.#isDelivering = false;
+    const bytes = this.#queuedBytes - bytesBefore;
+    if (this.#inbox.length > 0 && this.#hasRoom()) this.#scheduleDelivery();
+    else this.#setPaused(this.#inbox.length > 0 || !this.#hasRoom());
+    return bytes;
+  };
+
+  #hasRoom(): boolean {
+    if (this.#state !== "open") return false;
+    const bytes = this.bufferedBytes;
+    return (
+      bytes <= UNREAD_BYTES_MIN ||
+      (bytes <= OUTPUT_HIGH_BYTES && this.#parts.sharing?.unread.isFull() !== true)
+    );
+  }
+
+  /**
+   * Sets how many requests to handle next: few enough for their replies to fit the send buffer, and at most
+   * twice as many as last time.
+   */
+  #choosePortion(): void {
+    const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#replyBytesPeak));
+    this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));
+  }
+
+  #setPaused(isPaused: boolean): void {
+    const { webSocket, socket, limits } = this.#parts;
+    if (this.#state !== "open" || webSocket.isPaused === isPaused) return;
+    if (isPaused) webSocket.pause();
+    else webSocket.resume();
+    // While paused, use the socket's idle timeout to detect a peer that has stopped reading. Any progress
+    // resets that timeout, even within one large frame.
+    socket.setTimeout(isPaused ? limits.readerStallMs : 0, this.#onStalled);
+  }
+
+  readonly #onStalled = (): void => this.terminate("slow reader");
+
+  #close(code: number, reason: string): void {
+    this.#reason ??= reason;
+    this.#stopTraffic();
+    // A paused socket would never see the other side's close.
+    if (this.#parts.webSocket.isPaused) this.#parts.webSocket.resume();
+    this.#parts.webSocket.close(code, reason.slice(0, CLOSE_REASON_MAX));
+  }
+
+  /** Stops queueing and delivering messages, and drops those that are buffered. */
+  #stopTraffic(): void {
+    if (this.#state === "open") this.#state = "closing";
+    this.#queue = [];
+    this.#queuedBytes = 0;
+    this.#queuedItems = 0;
+    this.#inbox = NO_MESSAGES;
+    this.#parts.sharing?.turns.leave(this.#deliver);
+    this.#noteUnread();
+    this.#parts.socket.setTimeout(0, this.#onStalled);
+    clearTimeout(this.#batchTimer);
+  }
+
+  #finish(reason: string): void {
+    if (this.#state === "closed") return;
+    this.#stopTraffic();
+    this.#state = "closed";
+    this.#parts.register?.delete(this);
+    this.#handlers?.onClose(this.#reason ?? reason);
+  }
+}
+
+const NO_BARRIER: Pick<ReadBarrier, "pass"> = { pass: (handle) => handle() };
+const NO_MESSAGES: readonly Message[] = Object.freeze([]);
+
+/** Length limit for a WebSocket close reason. The protocol allows 123 bytes, and our reasons are ASCII. */
+const CLOSE_REASON_MAX = 120;
+
+function describeError(error: Error): string {
+  const code = "code" in error ? String(error.code) : "";
+  return code.startsWith("WS_ERR_")
+    ? `protocol: ${error.message}`
+    : `connection lost: ${code || error.message}`;
+}
+
+function describeClose(code: number, reason: string): string {
+  if (code === CLOSE_CODES.normal) return "closed by the other side";
+  if (code === 1006) return "connection lost";
+  // The peer controls this text: keep only printable ASCII, and truncate it for the log.
+  const text = reason.replaceAll(/[^\x20-\x7e]/g, "?").slice(0, CLOSE_REASON_MAX);
+  return `closed by the other side: ${code}${text === "" ? "" : ` ${text}`}`;
+}
