@@ -9,7 +9,7 @@ import { ClientDriver } from "./client/client-driver.ts";
 import type { Backend } from "./hosting/backend.ts";
 import { type CreateCacheOptions, resolveSettings, type Settings, unitRemarks } from "./hosting/settings.ts";
 import { warn } from "./hosting/warn.ts";
-import { loadHashes } from "./io/hashing/hashes.ts";
+import { loadHashes } from "./io/hashes.ts";
 import { sleep } from "./io/time/real-timers.ts";
 
 /** Where the open caches are kept on `globalThis`, so that two loaded copies of this module share them. */

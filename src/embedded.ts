@@ -8,7 +8,7 @@ import { ClientDriver } from "./client/client-driver.ts";
 import type { NodeStatus } from "./core/status.ts";
 import { ownClientOptions } from "./hosting/backend.ts";
 import { warn } from "./hosting/warn.ts";
-import { loadHashes } from "./io/hashing/hashes.ts";
+import { loadHashes } from "./io/hashes.ts";
 import type { RunningServer } from "./server/node.ts";
 import type { NodeOptions } from "./server/options.ts";
 

@@ -79,7 +79,7 @@ describe("The layering rule", () => {
   test.each([
     ["src/base/a.ts", "../core/messages/a.ts"],
     ["src/core/a.ts", "../wire/codec.ts"],
-    ["src/core/ring/a.ts", "../../io/hashing/hashes.ts"],
+    ["src/core/ring/a.ts", "../../io/hashes.ts"],
     ["src/wire/a.ts", "../io/links/link.ts"],
     ["src/io/a.ts", "../server/node.ts"],
     ["src/io/a.ts", "../client/cache.ts"],

@@ -17,7 +17,7 @@ import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import { Histogram } from "../../src/base/structures/histogram.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { connect, startNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 

@@ -29,7 +29,7 @@ import type { Failure } from "../../src/core/messages/replies.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
 import { resolveNodeCoreOptions } from "../../src/core/options.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { type Link, type LinkHandlers, OPEN_ACCESS, type RemoteIdentity } from "../../src/io/links/link.ts";
 import { readNow } from "../../src/io/time/clock.ts";
 import { ClientLinks } from "../../src/server/links/client-links.ts";

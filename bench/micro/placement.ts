@@ -9,7 +9,7 @@ import { renderTable } from "../../src/base/text/text-table.ts";
 import { type LayoutMember, layoutOf, plannedRingOf } from "../../src/core/ring/layout.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import { movedCopiesShare } from "../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 const REPLICAS = 3;
 const COPIES = REPLICAS * SLOT_COUNT;

@@ -22,7 +22,7 @@ import {
   movedCopiesShare,
   movedShare,
 } from "../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 const SEED = 1;
 const BATCH = 10_000;

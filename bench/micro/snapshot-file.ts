@@ -15,7 +15,7 @@ import type { MemberId } from "../../src/base/ids.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { SnapshotReader } from "../../src/disk/snapshot-reader.ts";
 import { writeSnapshot } from "../../src/disk/snapshot-writer.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 const ENTRIES = Number(process.argv[2] ?? 1_000_000);
 const ROUNDS = 4;

@@ -16,7 +16,7 @@ import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import { Prng } from "../../src/base/hashing/prng.ts";
 import { zipf } from "../../src/benchmarks/traffic/zipf.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 const { values: args } = parseArgs({ options: { seed: { type: "string", default: "42" } } });
 const SEED = Number(args.seed);

@@ -28,7 +28,7 @@ import type { Entry } from "../../src/core/messages/values.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { connect } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { GcWatch } from "../lib/slow-steps.ts";

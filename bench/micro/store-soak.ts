@@ -17,7 +17,7 @@ import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { GcWatch, SlowSteps } from "../lib/slow-steps.ts";
 
 const { values: args } = parseArgs({

@@ -2,7 +2,7 @@
 // Commands on single keys do not use this file: `Request.key` adds the database's prefix to each key.
 
 import { databaseOf, databasePrefix, headOfKey, isShortenedKey } from "../base/keys/redis-key-encoding.ts";
-import { longKeyIn } from "../io/hashing/long-redis-keys.ts";
+import { longKeyIn } from "../io/long-redis-keys.ts";
 import { ask, askAll, failureOf } from "./command-call.ts";
 import type { KeyScan, Page } from "./key-scan.ts";
 import type { Answer, CoreKeyspace } from "./keyspace.ts";

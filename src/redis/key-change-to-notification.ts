@@ -5,7 +5,7 @@ import { clientKeyOf, databaseOf, isShortenedKey } from "../base/keys/redis-key-
 import { type CollectionKind, collectionKindOf } from "../core/collections/collection-format.ts";
 import type { FeedItem } from "../core/messages/subscriptions.ts";
 import { bareValue } from "../core/shared/entry-metadata.ts";
-import { longKeyIn } from "../io/hashing/long-redis-keys.ts";
+import { longKeyIn } from "../io/long-redis-keys.ts";
 import type { NotificationFlags } from "./notification-channels.ts";
 
 /** The name of an event in Redis, and the flag of `notify-keyspace-events` that enables it. */

@@ -35,7 +35,7 @@ import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-table.ts";
 import { HEAD } from "../core/store/value-head.ts";
 import { PREPARE_MS_MAX } from "../core/transactions/commit-coordinator.ts";
-import { isLongKey, storedChangeOf, storedKeyOf } from "../io/hashing/long-redis-keys.ts";
+import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";
 import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
 import type { CollectionDrafts } from "./atomic/collection-drafts.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";

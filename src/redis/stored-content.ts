@@ -5,7 +5,7 @@ import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { DATA_VERSIONS } from "../core/messages/capabilities.ts";
 import type { Content } from "../core/messages/values.ts";
 import { type Attributes, withAttributes } from "../core/shared/entry-attributes.ts";
-import { isLongKey } from "../io/hashing/long-redis-keys.ts";
+import { isLongKey } from "../io/long-redis-keys.ts";
 
 /** What goes beside a value, from a read to a `put`. */
 export interface Attributed {

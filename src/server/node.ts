@@ -17,7 +17,7 @@ import { formatDuration } from "../base/text/units.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { NodeStatus } from "../core/status.ts";
-import { loadHashes } from "../io/hashing/hashes.ts";
+import { loadHashes } from "../io/hashes.ts";
 import { deferred, until, withTimeout } from "./async-helpers.ts";
 import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";

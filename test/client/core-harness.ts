@@ -18,7 +18,7 @@ import type { Liveness, RingState } from "../../src/core/messages/members.ts";
 import type { ClientReply, Failure, Topology, TopologyMember } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import { computeRingId, ringParameters } from "../../src/core/ring/ring.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 export const hashes = await loadHashes();
 

@@ -9,7 +9,7 @@ import type { ClientReply, Topology } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { ValueFormat } from "../../src/core/messages/values.ts";
 import { computeRingId, ringParameters } from "../../src/core/ring/ring.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import type { Link, LinkHandlers } from "../../src/io/links/link.ts";
 import { LinkAcceptor } from "../../src/io/links/link-acceptor.ts";
 import { resolveLinkLimits } from "../../src/wire/limits.ts";

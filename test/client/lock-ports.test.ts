@@ -5,7 +5,7 @@ import { lockRequestSender } from "../../src/client/locks/lock-requests.ts";
 import type { LockState } from "../../src/client/locks/lock-state.ts";
 import type { CallReply, CallRequest } from "../../src/client/state-machine-types.ts";
 import { hasMetadata, tagHashesOf } from "../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 const given: LockState = { holder: "ada", leaseMs: 1_000, beat: 0, beatAt: 0, token: 0, as: "", waiting: [] };
 

@@ -2,7 +2,7 @@
 // calm one. The mixes and skews are those of three production caches (Yang, Yue and Rashmi, OSDI 2020).
 
 import { expect, test } from "vitest";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { Fleet, type FleetWorkload } from "../sim/fleet.ts";
 
 const hashes = await loadHashes();

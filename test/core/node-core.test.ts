@@ -8,7 +8,7 @@ import type { NodeCoreInput } from "../../src/core/options.ts";
 import { NOT_ALONE } from "../../src/core/read/reads.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { MiniCluster } from "./mini-cluster.ts";
 
 let hashes: Hashes;

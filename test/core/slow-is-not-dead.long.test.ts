@@ -4,7 +4,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { NodeLink } from "../../src/client/connections/node-link.ts";
 import { ReadConfirmations } from "../../src/core/read/read-confirmations.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import type { Operation } from "../sim/client-adapter.ts";
 import { callAll } from "../sim/load.ts";
 import { PacedLoad, type PacedLoadOptions } from "../sim/paced-load.ts";

@@ -11,7 +11,7 @@ import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { SnapshotHead } from "../../src/disk/snapshot-metadata.ts";
 import { writeSnapshot } from "../../src/disk/snapshot-writer.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 const hashes = await loadHashes();
 

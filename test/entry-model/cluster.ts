@@ -10,7 +10,7 @@ import { WRITE_MODES } from "../../src/core/messages/values.ts";
 import { isKept, isPrepared } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { type Cache, connect } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { openServer, type RunningServer } from "../../src/server/node.ts";
 import { createLogger } from "../../src/server/observability/logger.ts";
 import { resolveNodeOptions } from "../../src/server/options.ts";

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hashing/hash.ts";
 import { type Cache, type EmbeddedNode, startNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { fuzzArguments } from "./arguments.ts";
 import { fuzzClientCore, fuzzPeerCore } from "./core.ts";
 import { fuzzDecoder, fuzzFrames } from "./frames.ts";

@@ -6,7 +6,7 @@
 import { parseArgs } from "node:util";
 import { startNodeProcess } from "../../cluster/node-process.ts";
 import { connect } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { fuzz as fuzzRedis } from "../integration/redis-fuzz.ts";

@@ -13,7 +13,7 @@ import { NodeCore } from "../../src/core/node-core.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { connect, type EmbeddedNode, type NodeEvent, startNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { type RunningServer, startServer } from "../../src/server/node.ts";
 
 const SECRET = "a secret of more than sixteen bytes";

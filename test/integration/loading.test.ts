@@ -5,7 +5,7 @@ import { Cache } from "../../src/client/api/cache.ts";
 import { resolveClientOptions } from "../../src/client/api/options.ts";
 import { ClientDriver } from "../../src/client/client-driver.ts";
 import { connect, type EmbeddedNode, loaded, startNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { closedAddress } from "../support/closed-address.ts";
 import { RawRedis } from "../support/raw-redis.ts";

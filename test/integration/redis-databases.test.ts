@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import type { EmbeddedNode } from "../../src/index.ts";
-import { storedChangeOf, storedKeyOf } from "../../src/io/hashing/long-redis-keys.ts";
+import { storedChangeOf, storedKeyOf } from "../../src/io/long-redis-keys.ts";
 import { userEntry } from "../../src/server/security/users.ts";
 import { expectListed, listed } from "../support/listed.ts";
 import type { RawRedis } from "../support/raw-redis.ts";

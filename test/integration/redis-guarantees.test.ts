@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { EmbeddedNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { userEntry } from "../../src/server/security/users.ts";
 import { encode, type RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, dial, replyTo, start, stopNodes } from "../support/redis-nodes.ts";

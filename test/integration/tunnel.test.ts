@@ -6,7 +6,7 @@ import { Cache } from "../../src/client/api/cache.ts";
 import { resolveClientOptions } from "../../src/client/api/options.ts";
 import { ClientDriver } from "../../src/client/client-driver.ts";
 import type { EmbeddedNode } from "../../src/index.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { dialLink } from "../../src/io/links/link-dial.ts";
 import { denialReason } from "../../src/server/security/authorization.ts";
 import { closedAddress } from "../support/closed-address.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type FeedItem, GAP } from "../../src/core/messages/subscriptions.ts";
 import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
-import { storedKeyOf } from "../../src/io/hashing/long-redis-keys.ts";
+import { storedKeyOf } from "../../src/io/long-redis-keys.ts";
 import { notificationOf } from "../../src/redis/key-change-to-notification.ts";
 import { NotificationFlags } from "../../src/redis/notification-channels.ts";
 

@@ -6,7 +6,7 @@ import { inKeyOrder } from "../../src/core/read/hash-cursor.ts";
 import { scanSlots } from "../../src/core/read/key-scan.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { KeyScan, type KeyScanPorts } from "../../src/redis/key-scan.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LONG_KEY_BYTES_MAX } from "../../src/io/hashing/long-redis-keys.ts";
+import { LONG_KEY_BYTES_MAX } from "../../src/io/long-redis-keys.ts";
 import { PubSub } from "../../src/redis/pub-sub.ts";
 import type { Session } from "../../src/redis/session.ts";
 

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import { PREPARED_UNTIL, RECORD_PREFIX } from "../../src/core/store/entry.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { createLogger } from "../../src/server/observability/logger.ts";
 import { resolveNodeOptions } from "../../src/server/options.ts";
 import { RestoredStore } from "../../src/server/restored-store.ts";

@@ -2,7 +2,7 @@
 
 import { beforeAll, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hashing/hash.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import type { Operation } from "./client-adapter.ts";
 import { callAll } from "./load.ts";
 import { World } from "./world.ts";

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hashing/hash.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { CONTROLS, type Control } from "./controls.ts";
 import { type RunResult, runOnce } from "./run-seed.ts";
 import { scenarioNamed } from "./scenarios/index.ts";

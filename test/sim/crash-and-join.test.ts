@@ -1,7 +1,7 @@
 // The simulations of `npm test`: one short fault each, with every kind of caller that `finish` checks.
 
 import { expect, test } from "vitest";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { describeRecorded } from "./history.ts";
 import { finish } from "./judge.ts";
 import { runOnce, type Scenario } from "./run-seed.ts";

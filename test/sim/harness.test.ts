@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hashing/hash.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import type { NetworkProfile } from "./network.ts";
 import { type ScriptedNode, scriptedNodes } from "./scripted.ts";
 import { World } from "./world.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { REGRESSIONS } from "./regressions.ts";
 import { expectHolds, type RunResult, runOnce } from "./run-seed.ts";
 import { scenarioNamed } from "./scenarios/index.ts";

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hashing/hash.ts";
 import { isInRing } from "../../src/core/messages/members.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import type { NodeFactory } from "./node-process.ts";
 import { createCoreNode } from "./subjects.ts";
 import { World } from "./world.ts";

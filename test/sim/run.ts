@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { type Job, type JobResult, jobResult, jobsOf, Tally } from "./campaign.ts";
 import { CONTROLS, controlNamed } from "./controls.ts";
 import { type MembershipFigures, measureMembership, membershipTable } from "./membership-scale.ts";

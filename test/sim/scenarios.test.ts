@@ -1,5 +1,5 @@
 import { beforeAll, describe, test } from "vitest";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { expectHolds, type RunOptions, runOnce } from "./run-seed.ts";
 import { SCENARIOS, scenarioNamed } from "./scenarios/index.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { recordKeyOf } from "../../src/core/replica/write-intents.ts";
-import { loadHashes } from "../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import type { Settled } from "./client-adapter.ts";
 import { loadKeys } from "./load.ts";
 import { World } from "./world.ts";

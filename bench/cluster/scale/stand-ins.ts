@@ -12,7 +12,7 @@ import type { MemberRecord } from "../../../src/core/messages/members.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { MEMBERSHIP_DEFAULTS } from "../../../src/core/options.ts";
 import { computeRingId, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import type { Link, LinkHandlers, LocalIdentity } from "../../../src/io/links/link.ts";
 import { LinkAcceptor } from "../../../src/io/links/link-acceptor.ts";
 import { dialLink } from "../../../src/io/links/link-dial.ts";

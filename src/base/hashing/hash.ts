@@ -3,7 +3,7 @@
 
 import { SLOT_COUNT, type Slot } from "../ids.ts";
 
-/** The xxHash functions. `io/hashing/hashes.ts` loads the real ones; tests may inject predictable ones. */
+/** The xxHash functions. `io/hashes.ts` loads the real ones; tests may inject predictable ones. */
 export interface Hashes {
   /** xxHash32 of the text's UTF-8 bytes: an unsigned 32-bit integer. */
   hash32(text: string, seed?: number): number;

@@ -6,7 +6,7 @@
 //   database 1 to 15    a prefix such as "\0db:01:", then the key
 //   over 1,024 bytes    the first 256 characters of the prefixed key, "\0#", then its SHA-256
 //
-// A long key is kept in full in its entry's metadata (`io/hashing/long-redis-keys.ts`). A *qualified key* is
+// A long key is kept in full in its entry's metadata (`io/long-redis-keys.ts`). A *qualified key* is
 // a key with its database prefix, before any shortening. The prefix has no braces, so it does not affect
 // Redis hash tags. Snapshots contain stored keys, so this encoding must never change.
 

@@ -10,7 +10,7 @@ import { Ring, ringParameters } from "../../core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare } from "../../core/ring/ring-diff.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import { type Cache, connect } from "../../index.ts";
-import { loadHashes } from "../../io/hashing/hashes.ts";
+import { loadHashes } from "../../io/hashes.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";

@@ -6,7 +6,7 @@ import { isInRing } from "../../core/messages/members.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";
 import { idealMovedShare, movedShare } from "../../core/ring/ring-diff.ts";
 import type { NodeStatus } from "../../core/status.ts";
-import { loadHashes } from "../../io/hashing/hashes.ts";
+import { loadHashes } from "../../io/hashes.ts";
 
 /** The fraction of keys (0 to 1) that move when a node joins, and the smallest fraction that must move. */
 export interface MovedKeys {

@@ -38,7 +38,7 @@ async function examine(options: DoctorOptions, command: Command): Promise<void> 
   const now = await takeSample(options, http);
   const [{ checkLayout }, { loadHashes }] = await Promise.all([
     import("../doctor/layout-checks.ts"),
-    import("../../io/hashing/hashes.ts"),
+    import("../../io/hashes.ts"),
   ]);
   const layout = checkLayout(ringMembersOf(now), now.asked.replicas, await loadHashes());
   const findings = [...diagnose(before, now), ...layout];

@@ -42,7 +42,7 @@ async function remove(name: string, options: RemoveOptions): Promise<void> {
   const view = await decidedView(name, options);
   const [{ planRemoval, withShortfall }, { loadHashes }] = await Promise.all([
     import("../planning/removal-plan.ts"),
-    import("../../io/hashing/hashes.ts"),
+    import("../../io/hashes.ts"),
   ]);
   // `simulate` throws if this is the only member, because no other node could take its keys.
   const moves = await simulate(view, { verb: "remove", name });

@@ -17,12 +17,7 @@ import type { CallLimits, ClientDriver } from "../../client/client-driver.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { bareValue } from "../../core/shared/entry-metadata.ts";
 import { IN_USE_VERSION } from "../../core/store/invalidation-table.ts";
-import {
-  LONG_KEY_BYTES_MAX,
-  longKeyIn,
-  storedChangeOf,
-  storedKeyOf,
-} from "../../io/hashing/long-redis-keys.ts";
+import { LONG_KEY_BYTES_MAX, longKeyIn, storedChangeOf, storedKeyOf } from "../../io/long-redis-keys.ts";
 import type { LineEntry } from "./jsonl-format.ts";
 
 /** Timeout for reading or writing one entry. It is long because the call may queue behind large values. */

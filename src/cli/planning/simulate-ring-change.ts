@@ -54,7 +54,7 @@ export async function simulate(view: ClusterView, change: SimulatedChange): Prom
   const [{ planChange }, { noCopies }, { loadHashes }] = await Promise.all([
     import("./ring-plan.ts"),
     import("../../core/repair/slot-copy-job.ts"),
-    import("../../io/hashing/hashes.ts"),
+    import("../../io/hashes.ts"),
   ]);
   return planChange(
     {

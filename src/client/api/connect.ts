@@ -1,6 +1,6 @@
 // `connect`: opens a client of a running cluster.
 
-import { loadHashes } from "../../io/hashing/hashes.ts";
+import { loadHashes } from "../../io/hashes.ts";
 import { ClientDriver } from "../client-driver.ts";
 import { withStartAdvice } from "../driver/first-connection.ts";
 import { Cache } from "./cache.ts";

@@ -5,7 +5,7 @@
 import { assertNever } from "../../base/assert.ts";
 import type { Hashes } from "../../base/hashing/hash.ts";
 import { formatBytes } from "../../base/text/units.ts";
-import { loadHashes } from "../../io/hashing/hashes.ts";
+import { loadHashes } from "../../io/hashes.ts";
 import { monotonicMs } from "../../io/time/clock.ts";
 import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
 import { deferred } from "../../server/async-helpers.ts";

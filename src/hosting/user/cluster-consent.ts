@@ -5,7 +5,7 @@ import { formatAddress, isIpAddress, parseAddress } from "../../base/connection/
 import { CacheError } from "../../base/errors.ts";
 import { Cache } from "../../client/api/cache.ts";
 import { ClientDriver } from "../../client/client-driver.ts";
-import { loadHashes } from "../../io/hashing/hashes.ts";
+import { loadHashes } from "../../io/hashes.ts";
 import { type LocalIdentity, NO_HANDLERS } from "../../io/links/link.ts";
 import { dialLink } from "../../io/links/link-dial.ts";
 import { setTimeout } from "../../io/time/real-timers.ts";

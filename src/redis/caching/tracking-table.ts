@@ -37,7 +37,7 @@ export type OnStale = (reader: number, key: string) => void;
 export class ReadTable {
   readonly #byKey = new Map<string, Map<number, Read>>();
   /**
-   * Maps the shortened form of each key over 1,024 bytes to the full key (`io/hashing/long-redis-keys.ts`).
+   * Maps the shortened form of each key over 1,024 bytes to the full key (`io/long-redis-keys.ts`).
    */
   readonly #longKeys = new Map<string, string>();
   readonly #onStale: OnStale;

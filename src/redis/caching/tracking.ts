@@ -14,7 +14,7 @@ import { slotOfKey } from "../../base/hashing/hash.ts";
 import { isShortenedKey, parseStoredKey } from "../../base/keys/redis-key-encoding.ts";
 import type { ChangedKey } from "../../core/messages/redis-server.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
-import { storedKeyOf } from "../../io/hashing/long-redis-keys.ts";
+import { storedKeyOf } from "../../io/long-redis-keys.ts";
 import { clearTimeout, queueMicrotask, setTimeout } from "../../io/time/real-timers.ts";
 import type { Answer, CoreKeyspace, Keyspace, Waiter, Wanted } from "../keyspace.ts";
 import { PushReply, type Reply } from "../protocol/reply.ts";

@@ -2,7 +2,7 @@
 // plain read, as one write request, or as a transaction (see `collection-command-runner.ts`).
 
 import type { Failure } from "../../core/messages/replies.ts";
-import { isLongKey } from "../../io/hashing/long-redis-keys.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { ask, askAll, type Call, failureOf } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";

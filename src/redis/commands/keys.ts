@@ -7,7 +7,7 @@ import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { METADATA_BYTES_MIN } from "../../core/shared/entry-metadata.ts";
-import { isLongKey } from "../../io/hashing/long-redis-keys.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
 import type { Answer, Got, Keyspace, Waiter } from "../keyspace.ts";

@@ -2,7 +2,7 @@
 // that computes on the current value, such as APPEND, is a read-modify-write (read-modify-write.ts).
 
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
-import { isLongKey } from "../../io/hashing/long-redis-keys.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
 import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
 import type { Answer, Waiter } from "../keyspace.ts";

@@ -11,7 +11,7 @@ import { clientKeyOf, databaseOf, databasePrefix } from "../../base/keys/redis-k
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
-import { LONG_KEY_BYTES_MAX } from "../../io/hashing/long-redis-keys.ts";
+import { LONG_KEY_BYTES_MAX } from "../../io/long-redis-keys.ts";
 import { CommandError, WRONG_TYPE } from "./errors.ts";
 
 const BINARY_MARK = "\0bin:";

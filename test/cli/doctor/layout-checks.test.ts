@@ -3,7 +3,7 @@ import type { Finding } from "../../../src/cli/doctor/finding.ts";
 import { checkLayout } from "../../../src/cli/doctor/layout-checks.ts";
 import type { LayoutMember } from "../../../src/core/ring/layout.ts";
 import { groupZones } from "../../../src/core/ring/zone-groups.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { MIB, zonedMembers } from "../../core/ring/members.ts";
 
 const hashes = await loadHashes();

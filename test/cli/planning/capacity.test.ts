@@ -5,7 +5,7 @@ import { amount } from "../../../src/cli/options.ts";
 import { type Demand, estimateFreeCapacity, planCapacity } from "../../../src/cli/planning/capacity.ts";
 import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 
 const GIB = 1024 ** 3;
 const DEMAND: Demand = {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { planRemoval } from "../../../src/cli/planning/removal-plan.ts";
 import type { MemberStatus, NodeStatus } from "../../../src/core/status.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { aStatus } from "../../server/fakes.ts";
 
 const hashes = await loadHashes();

@@ -8,7 +8,7 @@ import { type MemberLoad, planChange, type RingPlanInput } from "../../../src/cl
 import { parseSimulated } from "../../../src/cli/planning/simulate-ring-change.ts";
 import type { LayoutMember } from "../../../src/core/ring/layout.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 
 let hashes: Hashes;
 

@@ -4,7 +4,7 @@ import { TopologyView } from "../../../src/client/connections/topology-view.ts";
 import type { Topology, TopologyMember, TopologyUpdate } from "../../../src/core/messages/replies.ts";
 import { updateOf } from "../../../src/core/messages/topology-updates.ts";
 import { computeRingId, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 
 const hashes = await loadHashes();
 

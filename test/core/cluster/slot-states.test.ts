@@ -4,7 +4,7 @@ import type { MemberId, Slot } from "../../../src/base/ids.ts";
 import { SlotStates } from "../../../src/core/cluster/slot-states.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 
 const SELF = "a" as MemberId;
 let hashes: Hashes;

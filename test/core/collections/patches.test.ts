@@ -35,7 +35,7 @@ import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { isLive } from "../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { applyEdit } from "../../../src/core/write/collection-edits.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { encodeFrame } from "../../../src/wire/codec.ts";
 import { budget } from "../../support/budget.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";

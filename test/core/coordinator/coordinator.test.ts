@@ -9,7 +9,7 @@ import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { NOT_ALONE } from "../../../src/core/read/reads.ts";
 import { asPinned, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
 import { at, entry, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";

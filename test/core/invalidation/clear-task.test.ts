@@ -3,7 +3,7 @@ import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClearReplica } from "../../../src/core/messages/replicas.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, SELF, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

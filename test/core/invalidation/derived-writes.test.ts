@@ -7,7 +7,7 @@ import { type Change, type Entry, VALUE_FORMAT } from "../../../src/core/message
 import { PENDING_MAX } from "../../../src/core/replica/pending-cutoffs.ts";
 import { withAttributes } from "../../../src/core/shared/entry-attributes.ts";
 import { bareValue, withDataVersion, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

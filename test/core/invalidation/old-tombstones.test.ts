@@ -7,7 +7,7 @@ import type { Pull } from "../../../src/core/messages/replicas.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
 import { SlotCopyJob } from "../../../src/core/repair/slot-copy-job.ts";
 import { tombstoneOf } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
 
 const SOURCE = "b" as MemberId;

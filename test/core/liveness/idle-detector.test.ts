@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { IDLE_AFTER_MS } from "../../../src/core/liveness/idle-detector.ts";
 import type { NodeCore } from "../../../src/core/node-core.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 
 const HOUSEKEEPING_MS = 50;

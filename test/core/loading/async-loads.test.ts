@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
 test("A load in mode async is not stored when its coordinator has missed a delete", async () => {

@@ -12,7 +12,7 @@ import {
   OFFENCES_MAX,
   QUARANTINE_MS,
 } from "../../../src/core/node/faulty-peer-quarantine.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 

@@ -9,7 +9,7 @@ import type { Entry } from "../../../src/core/messages/values.ts";
 import { retryOutcomeOf } from "../../../src/core/quorum/detect-applied-retry.ts";
 import type { Answer } from "../../../src/core/quorum/read-round.ts";
 import { NO_MEMBER } from "../../../src/core/replica/replica.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

@@ -6,7 +6,7 @@ import type { ReadReplicaReply } from "../../../src/core/messages/replicas.ts";
 import { type Answer, newestOf } from "../../../src/core/quorum/read-round.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { LAST_REPLICA_WAIT_MS } from "../../../src/core/shared/failover-timing.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, type FixtureOptions, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

@@ -4,7 +4,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { pinnedGrowth } from "../../../src/core/quota/pinned-write-size.ts";
 import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture } from "../fixture.ts";
 import { setTo } from "../trio.ts";
 

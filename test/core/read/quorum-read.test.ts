@@ -4,7 +4,7 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, type FixtureOptions, SELF, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { Trio, textOf } from "../trio.ts";
 

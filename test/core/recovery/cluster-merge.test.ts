@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { ClusterMerge, type ClusterMergeParts } from "../../../src/core/recovery/cluster-merge.ts";
 import type { NodeIdentity } from "../../../src/core/state-machine.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, sent } from "../fixture.ts";
 
 test("ClusterMerge lists the changed slots in ascending order after yielding to another cluster twice", async () => {

@@ -11,7 +11,7 @@ import { prepareChange, preparedOver, recordKeyOf } from "../../../src/core/repl
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, sent, version } from "../fixture.ts";
 
 const SLOT = slotOfKey("k");

@@ -5,7 +5,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { Decide } from "../../../src/core/messages/replicas.ts";
 import { NO_OPERATION } from "../../../src/core/replica/deduplication-table.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
 
 const TARGET = "b" as MemberId;

@@ -4,7 +4,7 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { CatchUpReply } from "../../../src/core/messages/replicas.ts";
 import { MissedWriteCatchUp } from "../../../src/core/repair/missed-write-catch-up.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, makeFixture, SELF, sent } from "../fixture.ts";
 
 const B = "b" as MemberId;

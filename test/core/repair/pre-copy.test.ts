@@ -3,7 +3,7 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { CopySourceCandidates } from "../../../src/core/repair/copy-source-candidates.ts";
 import { PreCopy } from "../../../src/core/repair/pre-copy.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
 
 test("PreCopy.written keeps a key that was read while keys that are never read overflow the store", async () => {

@@ -9,7 +9,7 @@ import type { Pull } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
 import { type CopyJob, SlotCopyJob } from "../../../src/core/repair/slot-copy-job.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
 
 const SLOT = slotOfKey("k");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { SnapshotHandoff } from "../../../src/core/repair/snapshot-handoff.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry } from "../fixture.ts";
 import { Trio } from "../trio.ts";
 

@@ -6,7 +6,7 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, version } from "../fixture.ts";
 
 const FROM = "b" as MemberId;

@@ -7,7 +7,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { LiveClusterView } from "../../../src/core/liveness/live-cluster-view.ts";
 import type { NodeCoreInput } from "../../../src/core/options.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 
 let hashes: Hashes;

@@ -10,7 +10,7 @@ import {
   movedCopiesShare,
   movedShare,
 } from "../../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { member, NAMINGS } from "./members.ts";
 
 const hashes = await loadHashes();

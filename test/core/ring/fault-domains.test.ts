@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { isZone } from "../../../src/base/ids.ts";
 import { machineZoneOf, toleranceOf } from "../../../src/core/ring/fault-domains.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { member } from "./members.ts";
 
 const hashes = await loadHashes();

@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { HASH_VERSION, Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { GOLDEN_FILE, GOLDEN_RINGS, goldenOf } from "./golden.ts";
 
 const hashes = await loadHashes();

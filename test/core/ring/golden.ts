@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { member, plainMembers } from "./members.ts";
 
 /** The rings by name. */

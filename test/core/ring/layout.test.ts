@@ -11,7 +11,7 @@ import {
   plannedRingOf,
 } from "../../../src/core/ring/layout.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { MIB, zonedMembers } from "./members.ts";
 
 const hashes = await loadHashes();

@@ -8,7 +8,7 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { score } from "../../../src/core/ring/rendezvous-score.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
 import { computeCaps, computeShares } from "../../../src/core/ring/weighted-shares.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { budget } from "../../support/budget.ts";
 import { arbitraryMembers, member, plainMembers } from "./members.ts";
 import { slowOwners, slowReplicas } from "./slow-ring.ts";

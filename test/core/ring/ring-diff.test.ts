@@ -11,7 +11,7 @@ import {
   replicaSlots,
   ringDiff,
 } from "../../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { member, plainMembers } from "./members.ts";
 
 const hashes = await loadHashes();

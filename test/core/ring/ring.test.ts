@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { computeRingId, Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { member, plainMembers } from "./members.ts";
 
 const hashes = await loadHashes();

@@ -5,7 +5,7 @@ import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 
 let hashes: Hashes;
 

@@ -13,8 +13,8 @@ import type { Entry } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { InvalidationTable, RULES_MAX } from "../../../src/core/store/invalidation-table.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
-import { storedKeyOf } from "../../../src/io/hashing/long-redis-keys.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { storedKeyOf } from "../../../src/io/long-redis-keys.ts";
 import { sampleKeyStats } from "../../../src/server/dashboard/key-stats.ts";
 
 const SLOTS = [0, 1] as Slot[];

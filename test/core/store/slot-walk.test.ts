@@ -11,7 +11,7 @@ import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { positionOf, SlotWalk, STEP_ENTRIES_MAX } from "../../../src/core/store/slot-walk.ts";
 import { FrameBuffer } from "../../../src/disk/snapshot-format.ts";
 import { StoreEncoder } from "../../../src/disk/store-encoder.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, makeFixture, version } from "../fixture.ts";
 
 const SLOT = slotOfKey("t");

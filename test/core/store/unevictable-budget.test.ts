@@ -5,7 +5,7 @@ import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import type { MergeOptions } from "../../../src/core/store/store.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
 
 const BYTES_MAX = 2 ** 20;

@@ -3,7 +3,7 @@ import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { TransactionItem } from "../../../src/core/messages/values.ts";
 import { prepareChange, preparedOver, recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { isPrepared } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

@@ -6,7 +6,7 @@ import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

@@ -8,7 +8,7 @@ import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { BATCH_SEQ_MIN, PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { originOfClient } from "../../../src/core/write/fast-path-handler.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, sent, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
 

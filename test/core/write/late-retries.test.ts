@@ -7,7 +7,7 @@ import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { Change, Entry } from "../../../src/core/messages/values.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
 

@@ -12,7 +12,7 @@ import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { withDataVersion, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
 

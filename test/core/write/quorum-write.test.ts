@@ -5,7 +5,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, SELF, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 

@@ -4,7 +4,7 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { Input } from "../../../src/core/state-machine.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 
 const RACES = 40;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
 const hashes = await loadHashes();

@@ -9,7 +9,7 @@ import {
   packReport,
   parseReport,
 } from "../../../src/dashboard/node-and-cluster-reports.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { ClusterReports } from "../../../src/server/dashboard/cluster-report.ts";
 import { sampleWith } from "../../dashboard/samples.ts";
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { KeySearch } from "../../../src/server/dashboard/key-search.ts";
 
 const members = ["n1", "n2", "n3", "n4", "n5"].map((id) => ({ id: id as MemberId, weight: 1, zone: "" }));

@@ -2,7 +2,7 @@
 // padding could not form one cluster.
 
 import { describe, expect, test } from "vitest";
-import { loadHashes } from "../../../src/io/hashing/hashes.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 const hashes = await loadHashes();
 

@@ -3,8 +3,8 @@
 // clients in other languages must do the same.
 
 import xxhash from "xxhash-wasm";
-import type { Hashes } from "../../base/hashing/hash.ts";
-import { xxh32 } from "../../base/hashing/xxh32.ts";
+import type { Hashes } from "../base/hashing/hash.ts";
+import { xxh32 } from "../base/hashing/xxh32.ts";
 
 // Caches the loaded WebAssembly module. This global is safe, because it is set once and never changes.
 let loading: Promise<Hashes> | undefined;

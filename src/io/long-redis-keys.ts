@@ -6,10 +6,10 @@
 // The full key is not kept in an entry of its own, because eviction could then separate it from its value.
 
 import { createHash } from "node:crypto";
-import { isShortenedKey, SHORTENED_LENGTH_MIN, shortenedKey } from "../../base/keys/redis-key-encoding.ts";
-import { type Change, type Entry, VALUE_FORMAT } from "../../core/messages/values.ts";
-import { hasMetadata, longKeyOf, withMetadata } from "../../core/shared/entry-metadata.ts";
-import { KEY_BYTES_MAX } from "../../wire/limits.ts";
+import { isShortenedKey, SHORTENED_LENGTH_MIN, shortenedKey } from "../base/keys/redis-key-encoding.ts";
+import { type Change, type Entry, VALUE_FORMAT } from "../core/messages/values.ts";
+import { hasMetadata, longKeyOf, withMetadata } from "../core/shared/entry-metadata.ts";
+import { KEY_BYTES_MAX } from "../wire/limits.ts";
 
 /** The longest key that a Redis client may use. It must fit in an entry's metadata (under 64 KiB). */
 export const LONG_KEY_BYTES_MAX = 60 * 1024;
