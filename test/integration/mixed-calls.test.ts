@@ -54,10 +54,10 @@ const CALLS: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
   ifAbsent: (step) => setIf(step.held === undefined, step, { ifAbsent: true }),
   ifPresent: (step) => setIf(step.held !== undefined, step, { ifPresent: true }),
   ifVersion: async (step) => setIf(step.held !== undefined, step, { ifVersion: await versionOf(step.key) }),
-  async keepTtl(step) {
-    const { key, held, next } = step;
-    await setIf(true, step, { keepTtl: true });
-    if (next.tags.length === 0) model.set(key, { ...next, tags: held?.tags ?? [] });
+  keepTtl: (step) => setIf(true, step, { keepTtl: true }),
+  async keepTtlWithoutTags({ key, held, next }) {
+    expect(await cache.set(key, next.value, { keepTtl: true })).toBe(true);
+    model.set(key, { ...next, tags: held?.tags ?? [] });
   },
   touch: async ({ key, held }) => expect(await cache.touch(key, "1h")).toBe(held !== undefined),
   increment: async (step) => expect(await cache.increment(step.key)).toBe(incremented(step)),

@@ -288,7 +288,7 @@ describe("Three replicas of a set of 5,000 members", () => {
 
   test("exchange no whole value in a prepare phase", () => {
     const { trio, key, sizes, sentWhole } = setUp();
-    trio.isBehind = true;
+    trio.a.view.mayBeClearedElsewhere = () => true;
 
     trio.write(key, adding(-1));
 
