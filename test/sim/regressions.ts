@@ -59,7 +59,7 @@ export const REGRESSIONS: Readonly<
   },
   "unknown outcome given up": {
     scenario: "contended-kill",
-    seed: 26,
+    seed: 305,
     fault: "a set of unknown outcome waited until its timeout for a later write to settle it",
   },
 };
