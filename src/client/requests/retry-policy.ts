@@ -26,7 +26,14 @@ import { type Attempts, COMMIT_MS, isCommit, isConditionalWrite } from "./attemp
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { FallbackReason, FastPathWrites } from "./fast-path-writes.ts";
 import { OutageFailFast } from "./outage-fail-fast.ts";
-import { judgeOverdue, type OverdueAttempt, RECHECK_MS, recheckMs, silentAmong } from "./overdue-attempts.ts";
+import {
+  BACKLOG_CALLS_MIN,
+  judgeOverdue,
+  type OverdueAttempt,
+  RECHECK_MS,
+  recheckMs,
+  silentAmong,
+} from "./overdue-attempts.ts";
 import { PublishOrder } from "./publish-order.ts";
 import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
@@ -80,6 +87,7 @@ export class RetryPolicy {
 
   /** Fails a call that leaves its queue too late for an answer, so that the node spends no work on it. */
   maybeShed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): boolean {
+    if (link.inFlight + link.queue.size < BACKLOG_CALLS_MIN) return false;
     const neededMs = Math.min(2 * link.meanLatency.ms, call.allowedMs / 2);
     if (call.neverShed || call.isUnanswered || now.monoMs + neededMs < call.deadlineMs) return false;
     this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);

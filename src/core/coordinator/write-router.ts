@@ -103,21 +103,23 @@ export class WriteRouter {
     } else if (request.write !== "async" && !state.hasLease(now)) {
       outbox.event({ type: "noQuorum", write: true });
       replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
+    } else if (this.#prefersQuorum(request, slot, now)) {
+      this.#parts.responder.tryQuorum(request, slot, replyTo, now);
     } else {
-      this.#parts.responder.coordinate(this.#inSafeMode(request, slot, now), slot, replyTo, now);
+      this.#parts.responder.coordinate(request, slot, replyTo, now);
     }
   }
 
   /**
    * While a slot gets a new first replica, two nodes may each take themselves for it. So its `async` writes
-   * wait for a quorum, which orders them. If that is out of reach or has failed twice, they go on without.
+   * wait for a quorum, which orders them. If that is out of reach, they go on without.
    */
-  #inSafeMode(request: WriteRequest, slot: Slot, now: Now): WriteRequest {
-    if (request.write !== "async" || request.attempt > 2) return request;
+  #prefersQuorum(request: WriteRequest, slot: Slot, now: Now): boolean {
     const { copy, state } = this.#requestContext;
-    if (!copy.isChangingOwner(slot, now) || !state.hasLease(now)) return request;
-    const synchronous = { ...request, write: "quorum" } as const;
-    return this.#hasQuorum(synchronous, slot) ? synchronous : request;
+    if (request.write !== "async" || !copy.isChangingOwner(slot, now)) return false;
+    // A quorum of two replicas needs both, so one silent replica would fail writes that must continue.
+    if (this.#context.view.ring?.copies === 2) return false;
+    return state.hasLease(now) && this.#hasQuorum({ ...request, write: "quorum" }, slot);
   }
 
   /** The member that should coordinate the write; `undefined` when no eligible one is reachable. */

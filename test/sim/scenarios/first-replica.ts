@@ -13,7 +13,8 @@ export const asyncOrder: Scenario = {
   title: "Async writes arrive through any node while nodes join and leave: they are linearizable.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
-    const replicas = 1 + chance.below(5);
+    // With two replicas the order is not promised through a ring change.
+    const replicas = [1, 3, 3, 4, 5][chance.below(5)]!;
     // No delay is long enough for a failover, which may lose or repeat writes.
     const network = { delayMs: chance.pick([0.5, 2])!, tailMsMax: 10 };
     const world = make({ isFull: false, network, node: { replicas, defaultWrite: "async" } });
