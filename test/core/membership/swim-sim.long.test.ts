@@ -56,18 +56,14 @@ function stallAll(sim: SwimSim, ms: number, rounds: number): void {
 }
 
 describe("A crashed node", () => {
-  test("is dead everywhere within 5 s at 5 nodes, in 50 seeds, found by probes alone", {
-    timeout: 60_000,
-  }, () => {
+  test("is dead everywhere within 5 s at 5 nodes, in 50 seeds, found by probes alone", () => {
     const times = seedsTo(50).map((seed) => detectionMs(seed, 5, false));
 
     expect(Math.max(...times)).toBeLessThan(5_000);
     expect(quantile(times, 0.5)).toBeLessThan(3_200);
   });
 
-  test("is suspected within 300 ms and dead within 3 s at 5 nodes when its links break", {
-    timeout: 60_000,
-  }, () => {
+  test("is suspected within 300 ms and dead within 3 s at 5 nodes when its links break", () => {
     for (const seed of seedsTo(20)) {
       const sim = settledSim({ seed, nodes: 5, tellsLinks: true });
       const victim = sim.node(seed % 5);
@@ -84,7 +80,7 @@ describe("A crashed node", () => {
     }
   });
 
-  test("is dead everywhere within 8 s at 10 nodes with 5 % loss", { timeout: 60_000 }, () => {
+  test("is dead everywhere within 8 s at 10 nodes with 5 % loss", () => {
     for (const seed of seedsTo(10)) {
       const sim = settledSim({ seed, nodes: 10, loss: 0.05 });
       const victim = sim.node(seed % 10);
@@ -119,7 +115,7 @@ describe("A crashed node", () => {
 });
 
 describe("A healthy node", () => {
-  test.each([5, 10])("is never declared dead at 10 percent loss among %i", { timeout: 60_000 }, (nodes) => {
+  test.each([5, 10])("is never declared dead at 10 percent loss among %i", (nodes) => {
     let suspected = 0;
     for (const seed of seedsTo(nodes === 5 ? 15 : 8)) {
       const sim = settledSim({ seed, nodes, loss: 0.1 });
@@ -134,43 +130,35 @@ describe("A healthy node", () => {
     expect(suspected).toBeGreaterThan(0);
   });
 
-  test.each([5, 10])(
-    "is never declared dead when all %i stall for 1 s every 10 s",
-    { timeout: 60_000 },
-    (nodes) => {
-      let refuted = 0;
-      for (const seed of seedsTo(nodes === 5 ? 10 : 5)) {
-        const sim = settledSim({ seed, nodes });
-        stallAll(sim, 1_000, 6);
-        sim.runFor(62_000);
+  test.each([5, 10])("is never declared dead when all %i stall for 1 s every 10 s", (nodes) => {
+    let refuted = 0;
+    for (const seed of seedsTo(nodes === 5 ? 10 : 5)) {
+      const sim = settledSim({ seed, nodes });
+      stallAll(sim, 1_000, 6);
+      sim.runFor(62_000);
 
-        expect(wrongs(sim), `seed ${seed}`).toEqual([]);
-        expectConverges(sim, 20_000);
-        refuted += sim.eventsOf("refuted").length;
-      }
-      expect(refuted).toBeGreaterThan(0);
-    },
-  );
+      expect(wrongs(sim), `seed ${seed}`).toEqual([]);
+      expectConverges(sim, 20_000);
+      refuted += sim.eventsOf("refuted").length;
+    }
+    expect(refuted).toBeGreaterThan(0);
+  });
 
-  test.each([3, 5, 10])(
-    "is never declared dead when one of %i cannot send to another",
-    { timeout: 60_000 },
-    (nodes) => {
-      for (const seed of seedsTo(5)) {
-        const sim = settledSim({ seed, nodes });
-        sim.cutOneWay(sim.node(seed % nodes), sim.node((seed + 1) % nodes));
-        sim.runFor(120_000);
+  test.each([3, 5, 10])("is never declared dead when one of %i cannot send to another", (nodes) => {
+    for (const seed of seedsTo(5)) {
+      const sim = settledSim({ seed, nodes });
+      sim.cutOneWay(sim.node(seed % nodes), sim.node((seed + 1) % nodes));
+      sim.runFor(120_000);
 
-        expect(wrongs(sim), `seed ${seed}`).toEqual([]);
-        // The nodes must notice the one-way cut and reconnect, each at most once a second.
-        const redials = sim.nodes.reduce((sum, node) => sum + node.redials, 0);
-        expect(redials).toBeGreaterThan(0);
-        expect(redials).toBeLessThanOrEqual(2 * 120);
-      }
-    },
-  );
+      expect(wrongs(sim), `seed ${seed}`).toEqual([]);
+      // The nodes must notice the one-way cut and reconnect, each at most once a second.
+      const redials = sim.nodes.reduce((sum, node) => sum + node.redials, 0);
+      expect(redials).toBeGreaterThan(0);
+      expect(redials).toBeLessThanOrEqual(2 * 120);
+    }
+  });
 
-  test("is never declared dead when packet loss, stalls and a cut link coincide", { timeout: 60_000 }, () => {
+  test("is never declared dead when packet loss, stalls and a cut link coincide", () => {
     for (const seed of seedsTo(5)) {
       const sim = settledSim({ seed, nodes: 5, loss: 0.05 });
       stallAll(sim, 500, 6);
@@ -202,25 +190,19 @@ describe("A healthy node", () => {
 describe("Two halves of a partition", () => {
   const lengths = [5_000, 20_000, 120_000, 600_000];
 
-  test.each(lengths)(
-    "of 3 | 3 converge without an eviction when it heals after %i ms",
-    { timeout: 60_000 },
-    (lengthMs) => {
-      for (const seed of seedsTo(lengthMs > 100_000 ? 2 : 5)) {
-        const sim = settledSim({ seed, nodes: 6 });
-        sim.cut(sim.nodes.slice(0, 3), sim.nodes.slice(3));
-        sim.runFor(lengthMs);
-        sim.heal();
+  test.each(lengths)("of 3 | 3 converge without an eviction when it heals after %i ms", (lengthMs) => {
+    for (const seed of seedsTo(lengthMs > 100_000 ? 2 : 5)) {
+      const sim = settledSim({ seed, nodes: 6 });
+      sim.cut(sim.nodes.slice(0, 3), sim.nodes.slice(3));
+      sim.runFor(lengthMs);
+      sim.heal();
 
-        expectConverges(sim, 10_000);
-        expect(sim.eventsOf("evicting")).toEqual([]);
-      }
-    },
-  );
+      expectConverges(sim, 10_000);
+      expect(sim.eventsOf("evicting")).toEqual([]);
+    }
+  });
 
-  test("of 2 | 3 converge without an eviction when it heals within the grace period", {
-    timeout: 60_000,
-  }, () => {
+  test("of 2 | 3 converge without an eviction when it heals within the grace period", () => {
     for (const seed of seedsTo(10)) {
       const sim = settledSim({ seed, nodes: 5 });
       sim.cut(sim.nodes.slice(0, 2), sim.nodes.slice(2));
@@ -249,9 +231,7 @@ describe("Two halves of a partition", () => {
 });
 
 describe("Eviction", () => {
-  test("removes a dead node once, after the grace period, and reaches every member", {
-    timeout: 60_000,
-  }, () => {
+  test("removes a dead node once, after the grace period, and reaches every member", () => {
     for (const seed of seedsTo(5)) {
       const sim = settledSim({ seed, nodes: 5, loss: 0.05 });
       const victim = sim.node(seed % 5);
@@ -281,9 +261,7 @@ describe("Eviction", () => {
     expect(new Set(evictions.map(({ atMs }) => atMs)).size).toBe(1);
   });
 
-  test("is never started by a minority, and removes at most a third of the ring in ten minutes", {
-    timeout: 60_000,
-  }, () => {
+  test("is never started by a minority, and removes at most a third of the ring in ten minutes", () => {
     const sim = settledSim({ seed: 2, nodes: 5 });
     const minority = sim.nodes.slice(0, 2);
     const startMs = sim.nowMs;
@@ -337,9 +315,7 @@ describe("Eviction", () => {
 });
 
 describe("Leaving", () => {
-  test("reaches all members at once, is final for that generation, and is not reported as a death", {
-    timeout: 60_000,
-  }, () => {
+  test("reaches all members at once, is final for that generation, and is not reported as a death", () => {
     for (const seed of seedsTo(5)) {
       const sim = settledSim({ seed, nodes: 5 });
       const leaver = sim.node(seed % 5);
@@ -416,11 +392,11 @@ function changesOfRing(options: Partial<MembershipOptions>): readonly number[] {
 }
 
 describe("In a cluster of 90, changes of the ring", () => {
-  test("are known to all within three seconds", { timeout: 120_000 }, () => {
+  test("are known to all within three seconds", () => {
     expect(Math.max(...changesOfRing({}))).toBeLessThan(3_000);
   });
 
-  test("reach members that missed the gossip within 20 s", { timeout: 120_000 }, () => {
+  test("reach members that missed the gossip within 20 s", () => {
     const took = changesOfRing({ retransmitMult: 3 });
 
     expect(Math.max(...took)).toBeGreaterThan(2_000);
@@ -429,9 +405,7 @@ describe("In a cluster of 90, changes of the ring", () => {
 });
 
 describe("A random sequence of faults", () => {
-  test("ends with all members alive in one view, and no incarnation raised by another member", {
-    timeout: 120_000,
-  }, () => {
+  test("ends with all members alive in one view, and no incarnation raised by another member", () => {
     for (const seed of seedsTo(25)) {
       const sim = storm(seed);
 
@@ -447,7 +421,7 @@ describe("A random sequence of faults", () => {
     }
   });
 
-  test("repeats exactly for the same seed, and differs for another", { timeout: 60_000 }, () => {
+  test("repeats exactly for the same seed, and differs for another", () => {
     const digests = [1, 2, 3].map((seed) => [storm(seed).digest, storm(seed).digest]);
 
     for (const [first, second] of digests) expect(second).toBe(first);
