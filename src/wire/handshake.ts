@@ -48,6 +48,7 @@ import {
   LOADS,
   LOCK_QUEUES,
   MERGE,
+  OWNER_HANDOVER,
   PATCHES,
   PROXY,
   PURGES,
@@ -119,7 +120,7 @@ export const FORMATION = "formation";
 const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
   ["0.5", [ZONE_GROUPS, TAG_CHECKSUMS, HASH_ORDER, COUNTER_EXPIRY, HEADS]],
   ["0.6", [DATA_VERSIONS, FOLLOW_RULES]],
-  ["0.7", [VERSION_QUERIES]],
+  ["0.7", [VERSION_QUERIES, OWNER_HANDOVER]],
 ]);
 
 /**

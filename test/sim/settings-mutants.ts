@@ -1,5 +1,6 @@
 // Mutants that ignore a setting, or break a promise that holds in all of them. `controls.ts` lists them.
 
+import { OwnerHandover } from "../../src/core/coordinator/owner-handover.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
 import { LocalCopy } from "../../src/core/quorum/local-copy.ts";
@@ -47,15 +48,17 @@ class KeySkipper extends WrappedNode {
   }
 }
 
-function changingLocalCopy(methods: Partial<LocalCopy>): Overrides {
-  const { isChangingOwner, isCurrent } = LocalCopy.prototype;
+function changingMethods<T extends object>(prototype: T, methods: Partial<T>): Overrides {
+  const originals = Object.fromEntries(
+    Object.keys(methods).map((name) => [name, prototype[name as keyof T]]),
+  );
   class Mutant extends WrappedNode {
     override step(input: Input, now: Now): readonly Effect[] {
-      Object.assign(LocalCopy.prototype, methods);
+      Object.assign(prototype, methods);
       try {
         return super.step(input, now);
       } finally {
-        Object.assign(LocalCopy.prototype, { isChangingOwner, isCurrent });
+        Object.assign(prototype, originals);
       }
     }
   }
@@ -111,8 +114,8 @@ export const SETTINGS_MUTANTS: readonly Control[] = [
   },
   {
     name: "two-first-replicas",
-    title: "asynchronous writes do not wait for a quorum while their slot gets a new first replica",
-    overrides: changingLocalCopy({ isChangingOwner: () => false }),
+    title: "a new first replica orders asynchronous writes without a handover",
+    overrides: changingMethods(OwnerHandover.prototype, { concerns: () => false }),
     scenario: "async-order",
     catches: ["changes are linearizable", "increment lost"],
   },
@@ -126,7 +129,7 @@ export const SETTINGS_MUTANTS: readonly Control[] = [
   {
     name: "hasty-takeover",
     title: "the next replica answers alone as soon as the first is unreachable",
-    overrides: changingLocalCopy({
+    overrides: changingMethods(LocalCopy.prototype, {
       isCurrent(this: LocalCopy, slot) {
         const obstacle = this.obstacleOf(slot);
         return obstacle === undefined || (obstacle === "notFirst" && this.isActingPrimary(slot));

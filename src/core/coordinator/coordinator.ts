@@ -16,7 +16,7 @@ import type {
   ReplicateReply,
   VersionReply,
 } from "../messages/replicas.ts";
-import type { ProxyRequest, WriteRequest } from "../messages/requests.ts";
+import type { GetRequest, ProxyRequest, WriteRequest } from "../messages/requests.ts";
 import { NO_DEADLINE } from "../messages/special-values.ts";
 import { InFlightTasks, type Task, type TaskContext } from "../quorum/in-flight-tasks.ts";
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
@@ -28,6 +28,7 @@ import { BATCH_SEQ_MIN } from "../store/entry.ts";
 import type { CommitParticipant, OwnReply, OwnRequest } from "../transactions/commit-participant.ts";
 import { FastPathHandler } from "../write/fast-path-handler.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
+import { OwnerHandover } from "./owner-handover.ts";
 import { WriteResponder } from "./write-responder.ts";
 import { WriteRouter } from "./write-router.ts";
 import { WriteRunner } from "./write-runner.ts";
@@ -41,6 +42,7 @@ export class Coordinator {
   readonly reads: Reads;
   readonly removals: BulkRemovals;
   readonly direct: FastPathHandler;
+  readonly #handover: OwnerHandover;
   readonly #router: WriteRouter;
   readonly #validator: WriteValidator;
   readonly #responder: WriteResponder;
@@ -74,9 +76,11 @@ export class Coordinator {
     });
     this.#validator = new WriteValidator(this.#requestContext, this.#runner.preparing);
     this.#responder = new WriteResponder(this.#requestContext, this.#runner);
+    this.#handover = new OwnerHandover(this.#requestContext, this.#forwards);
     this.#router = new WriteRouter({
       requestContext: this.#requestContext,
       forwards: this.#forwards,
+      handover: this.#handover,
       validator: this.#validator,
       responder: this.#responder,
       runner: this.#runner,
@@ -93,6 +97,12 @@ export class Coordinator {
 
   withholdLocks(lostMs: number): void {
     this.#validator.locksLostMs = Math.floor(lostMs);
+  }
+
+  get(request: GetRequest, replyTo: ReplyTo, now: Now): void {
+    if (this.#handover.concerns(request, now))
+      this.#handover.hold({ request, replyTo, resume: (_, at) => this.reads.get(request, replyTo, at) }, now);
+    else this.reads.get(request, replyTo, now);
   }
 
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
@@ -162,7 +172,7 @@ export class Coordinator {
   forwarded(from: MemberId, message: Forward, now: Now): void {
     const replyTo = { type: "peer", member: from, forwardId: message.id, id: message.request.id } as const;
     const { request } = message;
-    if (request.kind === "get") this.reads.get(request, replyTo, now);
+    if (request.kind === "get") this.get(request, replyTo, now);
     else if (request.kind === "write") this.write(request, replyTo, true, now);
     else this.#answerSlotQuery(request, replyTo, now);
   }
@@ -206,6 +216,7 @@ export class Coordinator {
   }
 
   ringChanged(now: Now): void {
+    this.#handover.ringChanged();
     this.#responder.ringChanged(now);
     this.#tasks.ringChanged(now);
   }

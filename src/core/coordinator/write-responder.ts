@@ -26,11 +26,6 @@ const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true))
 
 const NOT_ON_ALL = Object.freeze(failure("ERR_TIMEOUT", REASONS.notAcknowledged, true));
 
-/** An `async` write waits this long for a quorum, which leaves its caller time for a retry without one. */
-const QUORUM_WAIT_MS = 200;
-/** After such a wait was in vain, none begins for this long. By then heartbeats have found who is silent. */
-const QUORUM_PAUSE_MS = 1_000;
-
 /** Tracks each write from its start to its reply, and joins retries to it. */
 export class WriteResponder {
   readonly #context: TaskContext;
@@ -40,7 +35,6 @@ export class WriteResponder {
   readonly #running = new InFlightWrites();
   /** When this node adopted its current ring. */
   #ringSinceMs = Number.NEGATIVE_INFINITY;
-  #quorumMissedMs = Number.NEGATIVE_INFINITY;
 
   constructor(requestContext: RequestContext, runner: WriteRunner) {
     this.#context = requestContext.context;
@@ -48,14 +42,8 @@ export class WriteResponder {
     this.#runner = runner;
   }
 
-  /** Runs an `async` write at a quorum, unless a quorum has just failed to answer such a write in time. */
-  tryQuorum(request: WriteRequest, slot: Slot, replyTo: ReplyTo, now: Now): void {
-    if (now.monoMs < this.#quorumMissedMs + QUORUM_PAUSE_MS) this.coordinate(request, slot, replyTo, now);
-    else this.coordinate({ ...request, write: "quorum" }, slot, replyTo, now, true);
-  }
-
   /** Runs the write, or joins it to its attempt in flight, and replies when that has ended. */
-  coordinate(request: WriteRequest, slot: Slot, replyTo: ReplyTo, now: Now, isTrial = false): void {
+  coordinate(request: WriteRequest, slot: Slot, replyTo: ReplyTo, now: Now): void {
     const { opClient, opSeq, notAfter } = request;
     const known = this.#running.find(opClient, opSeq);
     if (known !== undefined) {
@@ -68,7 +56,7 @@ export class WriteResponder {
       known.notAfter = Math.max(known.notAfter, notAfter);
       return;
     }
-    const deadlineMs = now.monoMs + (isTrial ? QUORUM_WAIT_MS : this.#context.options.requestMsMax);
+    const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
     const running: RunningWrite = {
       request,
       slot,
@@ -78,12 +66,7 @@ export class WriteResponder {
       repeats: undefined,
       next: undefined,
       wasSent: request.begunAt !== BEGUN_UNKNOWN && request.begunAt < this.#ringSinceMs,
-      answer: (result, at) => {
-        const isMissed = isTrial && result.status === "failed" && at.monoMs >= deadlineMs;
-        if (isMissed) this.#quorumMissedMs = at.monoMs;
-        // After a timeout the client asks this node again.
-        this.#complete(running, isMissed ? { ...result, code: "ERR_TIMEOUT" } : result, at);
-      },
+      answer: (result, at) => this.#complete(running, result, at),
     };
     this.#running.add(running);
     this.#runner.run(running, now);

@@ -25,7 +25,8 @@
 // reachable replica. While a replica is missing, so does that of any write.
 // When the primary is slow or silent (the request is a retry, or sets `isDecidedHere`), the
 // receiving replica coordinates. A hot key keeps one coordinator: if a replica earlier in the preference list
-// has just written the key, the write is forwarded to it.
+// has just written the key, the write is forwarded to it. In a failover or a ring change, an `async` write
+// first passes `owner-handover.ts`.
 //
 // A write passes `write-validator.ts`, this file, `write-responder.ts` and `write-runner.ts`, in that order.
 
@@ -43,6 +44,7 @@ import { needsCurrent } from "../replica/compute-write-effect.ts";
 import { isFromLoader } from "../shared/entry-metadata.ts";
 import { ACTIVE_WRITER_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
+import type { OwnerHandover } from "./owner-handover.ts";
 import type { WriteResponder } from "./write-responder.ts";
 import type { WriteRunner } from "./write-runner.ts";
 import { isLocalCommit, type WriteValidator } from "./write-validator.ts";
@@ -53,6 +55,7 @@ const TOO_FEW_REPLICAS = "Too few replicas of the key can be reached";
 export interface WriteRouterParts {
   readonly requestContext: RequestContext;
   readonly forwards: RequestForwarding;
+  readonly handover: OwnerHandover;
   readonly validator: WriteValidator;
   readonly responder: WriteResponder;
   readonly runner: WriteRunner;
@@ -73,11 +76,22 @@ export class WriteRouter {
   /**
    * Validates a write, then coordinates it here or forwards it to a replica.
    *
-   * @param isForwarded Whether another node forwarded it. It is then never forwarded again.
+   * @param isForwarded Whether another node forwarded it. Only a handover forwards it again.
    */
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
+    const { handover, validator } = this.#parts;
+    if (handover.concerns(request, now) && validator.check(request, replyTo, now) === undefined) {
+      const resume = (isOwner: boolean, at: Now): void =>
+        this.#route(request, replyTo, isForwarded || isOwner, at);
+      handover.hold({ request, replyTo, resume }, now);
+    } else {
+      this.#route(request, replyTo, isForwarded, now);
+    }
+  }
+
+  #route(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
     if (request.write === "async" && needsQuorum(request.change)) {
-      this.write({ ...request, write: "quorum" }, replyTo, isForwarded, now);
+      this.#route({ ...request, write: "quorum" }, replyTo, isForwarded, now);
       return;
     }
     const { view, outbox } = this.#context;
@@ -103,23 +117,9 @@ export class WriteRouter {
     } else if (request.write !== "async" && !state.hasLease(now)) {
       outbox.event({ type: "noQuorum", write: true });
       replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
-    } else if (this.#prefersQuorum(request, slot, now)) {
-      this.#parts.responder.tryQuorum(request, slot, replyTo, now);
     } else {
       this.#parts.responder.coordinate(request, slot, replyTo, now);
     }
-  }
-
-  /**
-   * While a slot gets a new first replica, two nodes may each take themselves for it. So its `async` writes
-   * wait for a quorum, which orders them. If that is out of reach, they go on without.
-   */
-  #prefersQuorum(request: WriteRequest, slot: Slot, now: Now): boolean {
-    const { copy, state } = this.#requestContext;
-    if (request.write !== "async" || !copy.isChangingOwner(slot, now)) return false;
-    // A quorum of two replicas needs both, so one silent replica would fail writes that must continue.
-    if (this.#context.view.ring?.copies === 2) return false;
-    return state.hasLease(now) && this.#hasQuorum({ ...request, write: "quorum" }, slot);
   }
 
   /** The member that should coordinate the write; `undefined` when no eligible one is reachable. */

@@ -212,7 +212,8 @@ export class WriteRunner {
     const write: QuorumWrite = new QuorumWrite(this.#context, request, plan, answer);
     if (maybeWriteBlind(this.#context, write, now)) return;
     noPaxos = new NoPaxosWrite(this.#context, write);
-    noPaxos.start(this.#requestContext.copy.mayDecide(slot), now);
+    const { copy } = this.#requestContext;
+    noPaxos.start(request.write === "async" ? copy.isCurrent(slot) : copy.mayDecide(slot), now);
   }
 }
 

@@ -108,6 +108,9 @@ export const FOLLOW_RULES = "follow-rules";
 /** The node reports its versions of many keys at once (`read/read-confirmations.ts`). */
 export const VERSION_QUERIES = "version-queries";
 
+/** The node hands `async` writes over to a new first replica (`coordinator/owner-handover.ts`). */
+export const OWNER_HANDOVER = "owner-handover";
+
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
  * choose which of them founds a cluster. Other capabilities depend only on the software release.

@@ -119,7 +119,7 @@ export class ClientDispatcher {
     this.noteServed(now);
     switch (request.kind) {
       case "get":
-        coordinator.reads.get(request, replyTo, now);
+        coordinator.get(request, replyTo, now);
         return;
       case "write":
         coordinator.write(request, replyTo, false, now);

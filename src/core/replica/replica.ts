@@ -125,7 +125,11 @@ export class Replica {
       request.opClient !== NO_CLIENT &&
       (request.ringId === view.previousRing?.id || request.ringId === view.olderRingId);
     if (view.ring === undefined || (request.ringId !== view.ring.id && !isFormer)) return reply;
-    if (!isFormer && !view.ring.isReplica(slot, view.self)) return { ...reply, status: "notReplica" };
+    if (!isFormer && !view.ring.isReplica(slot, view.self)) {
+      // The slot's new owner takes over this node's last write (`coordinator/owner-handover.ts`).
+      const entry = slots.isCopySource(slot) ? store.peek(slot, request.key, request.select) : undefined;
+      return { ...reply, status: "notReplica", entry };
+    }
     this.demand(slot);
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient !== NO_CLIENT) operations.fence(request.opClient, request.opSeq, request.attempt);

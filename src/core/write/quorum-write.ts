@@ -95,6 +95,10 @@ export class QuorumWrite implements WriteRoundOwner {
 
   /** Replicates the write's new value under a new version. Replies at once if there is nothing to write. */
   apply(decision: Decision, { heldVersion, isBlind, base }: Replaced, now: Now): void {
+    if (this.request.write === "async" && this.#hasLostOwnership()) {
+      this.fail("ERR_TIMEOUT", "The key got another first replica before the write was applied", now);
+      return;
+    }
     if (decision.type !== "write") {
       this.#keep(decision, now);
       return;
@@ -116,6 +120,14 @@ export class QuorumWrite implements WriteRoundOwner {
       this.#context,
     );
     this.#round.begin(derived, isBlind ? version - 1 : (heldVersion ?? 0), now);
+  }
+
+  /** Whether this node took the write as the key's first replica, and a ring change has ended that role. */
+  #hasLostOwnership(): boolean {
+    const { view, slots, options } = this.#context;
+    const { slot, deadlineMs } = this.plan;
+    if (deadlineMs - options.requestMsMax > slots.adoptedMs) return false;
+    return view.previousRing?.ownerOf(slot) === view.self && view.ring?.ownerOf(slot) !== view.self;
   }
 
   #keep(decision: Exclude<Decision, { type: "write" }>, now: Now): void {

@@ -1,8 +1,9 @@
 // What the key's first replica is relied on for: it orders `async` writes, and answers default reads.
 
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import type { Ring } from "../../../src/core/ring/ring.ts";
 import { checkChanges } from "../checkers/changes.ts";
 import { checkCounter } from "../checkers/counters.ts";
-import { withoutWeakReads } from "../checkers/weak-modes.ts";
 import { finish, restoreService } from "../judge.ts";
 import { prngFor } from "../randomness.ts";
 import type { Scenario } from "../run-seed.ts";
@@ -13,8 +14,7 @@ export const asyncOrder: Scenario = {
   title: "Async writes arrive through any node while nodes join and leave: they are linearizable.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
-    // With two replicas the order is not promised through a ring change.
-    const replicas = [1, 3, 3, 4, 5][chance.below(5)]!;
+    const replicas = chance.pick([1, 2, 2, 3, 3, 4, 5])!;
     // No delay is long enough for a failover, which may lose or repeat writes.
     const network = { delayMs: chance.pick([0.5, 2])!, tailMsMax: 10 };
     const world = make({ isFull: false, network, node: { replicas, defaultWrite: "async" } });
@@ -28,21 +28,35 @@ export const asyncOrder: Scenario = {
     const weights = { change: 2, increment: 1 };
     world.startWorkload({ callers: 8, keys: 6, pauseMs: 20, write: "async", read: "one", weights });
 
+    // In every other run a node stalls as the ring changes. Only the keys that it owns may then fail over.
+    const bystander = chance.below(2) === 0 && replicas > 1 ? world.node("n3") : undefined;
+    const rings = new Set<Ring | undefined>();
+    const awaitRingChange = () => {
+      const view = world.node("n1").view!;
+      const before = view.ring;
+      for (let ms = 0; view.ring?.id === before?.id && ms < 60_000; ms++) world.run(1);
+      rings.add(before).add(view.ring);
+      if (bystander !== undefined) world.pause(bystander.id, 100 + chance.below(1_200));
+    };
+
     for (const id of ids.slice(count)) {
       world.run(chance.below(1_500));
       world.startNode(id);
+      awaitRingChange();
       world.awaitSettled(`${id} to join`, 60_000);
       world.run(chance.below(1_500));
-      const leaver = chance.pick(world.running.slice(2))!;
+      const leaver = chance.pick(world.running.slice(2).filter((node) => node !== bystander))!;
       leaver.leave();
+      awaitRingChange();
       world.await(`${leaver.id} to leave`, () => leaver.hasLeft, 60_000);
     }
     world.run(2_000);
 
     restoreService(world);
     for (const [key, operations] of world.history.byKey()) {
-      if (key.includes("-n")) checkCounter(key, withoutWeakReads(operations), true);
-      else if (checkChanges(key, withoutWeakReads(operations))) world.count(UNDECIDED);
+      if ([...rings].some((ring) => ring?.ownerOf(slotOfKey(key)) === bystander?.id)) continue;
+      if (key.includes("-n")) checkCounter(key, operations, true);
+      else if (checkChanges(key, operations)) world.count(UNDECIDED);
     }
   },
 };

@@ -1,0 +1,143 @@
+// Handover between first replicas. A key's first replica, its *owner*, orders its `async` writes alone. Nodes
+// adopt a new ring at different times, so for a moment two of them could each take that role.
+//
+// While a slot changes its owner:
+// 1. Only the owner coordinates, even if it is still copying the slot. Another node first checks that the
+//    owner has the same ring, so a request is forwarded again only under a newer ring.
+// 2. The new owner first takes the key's entry from the previous owner, who answers only under the new ring.
+// 3. The previous owner applies no write after it has adopted that ring (`write/quorum-write.ts`).
+// 4. An owner that is silent or cannot serve is passed over. That is a failover.
+//
+// Rules 1 and 4 hold at any time for a write whose client has passed over the owner. The owner may only have
+// seemed slow, because it was waiting for another replica.
+//
+// Default reads take the same route once a node has seen `async` writes, which only the owner may have.
+// Rejected: waiting for a quorum meanwhile, which fails when other replicas are down.
+
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { RETRY_WINDOW_MS } from "../cluster/slot-states.ts";
+import { OWNER_HANDOVER } from "../messages/capabilities.ts";
+import type { ClientReply } from "../messages/replies.ts";
+import type { GetRequest, WriteRequest } from "../messages/requests.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
+import type { ReplyTo } from "../quorum/replies.ts";
+import type { RequestContext } from "../quorum/request-context.ts";
+import type { RequestForwarding } from "../quorum/request-forwarding.ts";
+import { OWNER_SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
+import type { Now } from "../state-machine.ts";
+import { OwnerQuery, type OwnerQueryResult } from "./owner-query.ts";
+
+/** A request that waits for a handover. */
+export interface HeldRequest {
+  readonly request: GetRequest | WriteRequest;
+  readonly replyTo: ReplyTo;
+  /** Handles the request on this node: as the key's owner, or else as in any failover. */
+  resume(isOwner: boolean, now: Now): void;
+}
+
+export class OwnerHandover {
+  readonly #context: TaskContext;
+  readonly #requestContext: RequestContext;
+  readonly #forwards: RequestForwarding;
+  /** For each owner: when it was sent the first query that no message from it has followed. */
+  readonly #askedMs = new Map<MemberId, number>();
+  #hasSeenAsync = false;
+
+  constructor(requestContext: RequestContext, forwards: RequestForwarding) {
+    this.#context = requestContext.context;
+    this.#requestContext = requestContext;
+    this.#forwards = forwards;
+  }
+
+  /** Whether the request must go through {@link hold}. */
+  concerns(request: GetRequest | WriteRequest, now: Now): boolean {
+    if (request.kind === "write") {
+      if (request.write !== "async") return false;
+      this.#hasSeenAsync = true;
+    } else if (!this.#hasSeenAsync || request.read !== "one") {
+      return false;
+    }
+    const { view } = this.#context;
+    return this.#memberToAsk(request, now) !== undefined && view.allSupport(OWNER_HANDOVER);
+  }
+
+  /** Forwards the request to the key's owner, or resumes it here. */
+  hold(held: HeldRequest, now: Now): void {
+    const { view } = this.#context;
+    const { request, replyTo } = held;
+    const slot = slotOfKey(request.key);
+    const isOwner = view.ring?.ownerOf(slot) === view.self;
+    const member = this.#memberToAsk(request, now);
+    // A client that has passed over the owner has already waited for it.
+    const silenceMs = this.#isMoving(slot, now) ? OWNER_SILENCE_MS : STALL_MS;
+    if (member === undefined || !this.#isWorthAsking(member, silenceMs, now)) {
+      held.resume(isOwner, now);
+      return;
+    }
+    if (this.#requestContext.isOverloaded(replyTo)) return;
+    const done = (result: OwnerQueryResult, at: Now): void => {
+      this.#requestContext.pending--;
+      if (result === "ringChanged") this.hold(held, at);
+      else if (result === "answered" && !isOwner) this.#forward(held, member, at);
+      else held.resume(isOwner, at);
+    };
+    const plan = {
+      key: request.key,
+      slot,
+      member,
+      takesEntry: isOwner,
+      isWorthAsking: (at: Now): boolean => this.#isWorthAsking(member, silenceMs, at),
+    };
+    this.#requestContext.pending++;
+    new OwnerQuery(this.#context, plan, done).start(now);
+  }
+
+  #forward({ request, replyTo, resume }: HeldRequest, owner: MemberId, now: Now): void {
+    const tell = (reply: ClientReply, at: Now): void => {
+      // An owner whose clock is wrong answers queries, but refuses every write.
+      if (reply.kind === "failed" && reply.code === "ERR_NO_QUORUM" && reply.elsewhere) resume(false, at);
+      else this.#requestContext.replies.send(replyTo, "id" in reply ? { ...reply, id: replyTo.id } : reply);
+    };
+    this.#forwards.send(request, { type: "own", id: 0, tell }, owner, now);
+  }
+
+  ringChanged(): void {
+    this.#askedMs.clear();
+  }
+
+  /** The key's owner, or on that node the previous owner; `undefined` if the request needs neither. */
+  #memberToAsk(request: GetRequest | WriteRequest, now: Now): MemberId | undefined {
+    const { view } = this.#context;
+    const slot = slotOfKey(request.key);
+    const owner = view.ring?.ownerOf(slot);
+    if (owner === view.self) return this.#previousOwner(slot, now);
+    if (owner === undefined || this.#isMoving(slot, now)) return owner;
+    const isFailover = request.kind === "get" || request.attempt > 1 || request.isDecidedHere;
+    return isFailover && view.mayBeInSync(owner) ? owner : undefined;
+  }
+
+  /** Whether the slot has just changed its owner, or will, which other nodes may learn first. */
+  #isMoving(slot: Slot, now: Now): boolean {
+    const { ring, plannedRing = ring } = this.#context.view;
+    return plannedRing?.ownerOf(slot) !== ring?.ownerOf(slot) || this.#previousOwner(slot, now) !== undefined;
+  }
+
+  #previousOwner(slot: Slot, now: Now): MemberId | undefined {
+    const { view, slots } = this.#context;
+    // By then clients know the ring, and hints have brought the previous owner's last writes.
+    if (now.monoMs >= slots.settledMs + RETRY_WINDOW_MS) return undefined;
+    const previous = view.previousRing?.ownerOf(slot);
+    return previous === view.ring?.ownerOf(slot) ? undefined : previous;
+  }
+
+  /** Silence is timed per member, so that only the first requests wait for it. */
+  #isWorthAsking(member: MemberId, silenceMs: number, { monoMs }: Now): boolean {
+    const { view, isSilentSince } = this.#context;
+    if (!view.isUsable(member)) return false;
+    const askedMs = this.#askedMs.get(member);
+    if (askedMs !== undefined && isSilentSince?.(member, askedMs)) return monoMs < askedMs + silenceMs;
+    this.#askedMs.set(member, monoMs);
+    return true;
+  }
+}
