@@ -20,7 +20,8 @@ import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peer
 import { residentBytesOf } from "../../src/io/os/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { keepTo } from "../lib/cores.ts";
-import { type Callers, type Phase, type PhaseReport, startCallers } from "./overload/callers.ts";
+import { type Callers, type PhaseReport, startCallers } from "./overload/callers.ts";
+import { findCapacity, goodputOf, most, sum, together } from "./overload/goodput.ts";
 
 const { values } = parseArgs({
   options: {
@@ -35,11 +36,6 @@ const { values } = parseArgs({
   },
 });
 
-/** Until V8 has optimized the nodes' code, the capacity would be measured too low. */
-const WARM_UP_MS = 12_000;
-const CAPACITY_MS = 2_000;
-/** The numbers of concurrent callers per process that are tried to find the cluster's capacity. */
-const OUTSTANDING = [128, 512, 1_024, 2_048];
 const QUIET_MS = 4_000;
 const AFTER_MS = 6_000;
 /**
@@ -48,20 +44,6 @@ const AFTER_MS = 6_000;
  */
 const NORMAL_FACTOR = 1.5;
 const NORMAL_MS = 5;
-
-/** Runs a load phase in all caller processes at once, and divides its call rate evenly among them. */
-async function together(callers: readonly Callers[], phase: Phase): Promise<readonly PhaseReport[]> {
-  const share = phase.rate === undefined ? phase : { ...phase, rate: phase.rate / callers.length };
-  return Promise.all(callers.map((each) => each.run(share)));
-}
-
-function sum(reports: readonly PhaseReport[], of: (report: PhaseReport) => number): number {
-  return reports.reduce((total, report) => total + of(report), 0);
-}
-
-function most(reports: readonly PhaseReport[], of: (report: PhaseReport) => number): number {
-  return Math.max(...reports.map(of));
-}
 
 function failures(reports: readonly PhaseReport[]): Record<string, number> {
   const all: Record<string, number> = {};
@@ -120,16 +102,7 @@ async function main(): Promise<void> {
   try {
     for (let index = 0; index < Number(values.callers); index++)
       callers.push(await startCallers(url, areApart));
-    await together(callers, { ms: WARM_UP_MS, callers: 128, sets });
-    // More concurrent callers improve batching up to a point, and then only queue. So try several levels, and
-    // take the highest throughput as the capacity.
-    let capacity = 0;
-    for (const outstanding of OUTSTANDING) {
-      const reports = await together(callers, { ms: CAPACITY_MS, callers: outstanding, sets });
-      capacity = Math.max(capacity, (sum(reports, ({ succeeded }) => succeeded) * 1_000) / CAPACITY_MS);
-    }
-    const loaded = await together(callers, { ms: CAPACITY_MS, rate: 2 * capacity, sets });
-    capacity = Math.max(capacity, (sum(loaded, ({ succeeded }) => succeeded) * 1_000) / CAPACITY_MS);
+    const capacity = await findCapacity(callers, { sets });
     const quiet = await together(callers, { ms: QUIET_MS, rate: capacity / 10, sets });
     const before = [await metric(nodes, DEATHS), await metric(nodes, SUSPICIONS)];
     const over = await together(callers, {
@@ -143,13 +116,12 @@ async function main(): Promise<void> {
     const refusedByNodes = await metric(nodes, REFUSALS);
     const quietP99Ms = most(quiet, ({ p99Ms }) => p99Ms);
     const refused = sum(over, ({ refused: count }) => count);
-    const lastEndMs = Math.max(seconds * 1_000, ...over.map(({ quarters }) => quarters.length * 250));
     const result = {
       areApart,
       capacityPerSecond: Math.round(capacity),
       quietP99Ms,
       offeredPerSecond: Math.round(sum(over, ({ made }) => made) / seconds),
-      goodputShare: sum(over, ({ succeeded }) => succeeded) / (lastEndMs / 1_000) / capacity,
+      goodputShare: goodputOf(over, seconds * 1_000) / capacity,
       goodputP50Ms: most(over, ({ p50Ms }) => p50Ms),
       goodputP99Ms: most(over, ({ p99Ms }) => p99Ms),
       refused,

@@ -10,11 +10,11 @@
 
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis6";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { startCluster } from "../../src/testing/index.ts";
+import { callBackToBack, type Turn } from "../lib/call-back-to-back.ts";
 import { median } from "../lib/median.ts";
 import { startReplicatedRedis } from "../lib/replicated-redis.ts";
 
@@ -37,11 +37,6 @@ interface Workload {
   /** The servers whose processor time is counted. */
   readonly pids: readonly number[];
   call(key: number): Promise<unknown>;
-}
-
-interface Turn {
-  readonly callsPerSecond: number;
-  readonly microsPerCall: number;
 }
 
 const cleanups: (() => unknown)[] = [];
@@ -93,24 +88,20 @@ async function startBaseline(replicaCount: number): Promise<Workload[]> {
   ];
 }
 
-async function measure({ call, pids }: Workload): Promise<Turn> {
-  const startMicros = cpuMicrosOf(pids);
-  const startMs = performance.now();
-  let calls = 0;
-  const runCaller = async (): Promise<void> => {
-    while (performance.now() - startMs < TURN_MS) await call(calls++ % KEYS);
-  };
-  await Promise.all(Array.from({ length: Number(args.callers) }, runCaller));
-  return {
-    callsPerSecond: (calls * 1_000) / (performance.now() - startMs),
-    microsPerCall: (cpuMicrosOf(pids) - startMicros) / calls,
-  };
+function measure({ call, pids }: Workload): Promise<Turn> {
+  return callBackToBack({
+    ms: TURN_MS,
+    callers: Number(args.callers),
+    pids,
+    make: (index) => call(index % KEYS),
+  });
 }
 
 function report({ name, pids }: Workload, turns: readonly Turn[]): void {
-  const rates = turns.map(({ callsPerSecond }) => Math.round(callsPerSecond));
-  const micros = Math.round(median(turns.map(({ microsPerCall }) => microsPerCall)));
+  const rates = turns.map(({ rate }) => Math.round(rate));
+  const micros = Math.round(median(turns.map(({ serverMicros }) => serverMicros)));
   const cost = pids.length > 0 ? `, ${micros} µs each in the servers` : "";
   const range = `${Math.min(...rates)} to ${Math.max(...rates)}`;
-  console.log(`${name.padEnd(37)}${median(rates)} calls a second (${range})${cost}`);
+  const failed = turns.reduce((sum, turn) => sum + turn.failed, 0);
+  console.log(`${name.padEnd(37)}${median(rates)} calls a second (${range})${cost}, ${failed} failed`);
 }

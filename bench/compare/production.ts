@@ -6,7 +6,6 @@
 //
 // Run with `npm run bench -- production --help`. The servers' CPU time needs Linux.
 
-import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { resolve } from "node:path";
@@ -19,12 +18,12 @@ import {
   parseSecondsAsMs,
   runBenchmark,
 } from "../../src/benchmarks/arguments.ts";
-import { shareOf } from "../../src/benchmarks/load/mix.ts";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { packageFolder } from "../../src/local/package-folder.ts";
+import { plannedMicros } from "./production/planned-micros.ts";
 import { describeRun, type Result, report } from "./production/report.ts";
 import { commandOf, PROCESSES, type RunSize, runWorkload } from "./production/run-workload.ts";
-import { CREDIT, WORKLOADS, type Workload } from "./production/workloads.ts";
+import { CREDIT, WORKLOADS } from "./production/workloads.ts";
 
 const SIDES = ["ringhold", "baseline", "valkey"] as const;
 type Side = (typeof SIDES)[number];
@@ -126,14 +125,4 @@ async function run({ workloads, share, sides, baseline, rounds, size, isJson }: 
     `${findRedis()?.title ?? NO_REDIS}; ${PROCESSES} client processes, ${formatCount(size.keys)} keys`;
   if (isJson) console.log(JSON.stringify({ credit: CREDIT, setup, size, results }));
   else console.log([setup, CREDIT, "", ...report(results)].join("\n"));
-}
-
-/** Returns the nodes' CPU time per call that the checkout's `ringhold plan` assumes. */
-function plannedMicros({ valueBytes, operation }: Workload, checkout: string): number {
-  const args = [commandOf(checkout), "plan", "--keys", "1", "--value", `${valueBytes}b`, "--json"];
-  const { readMicros, writeMicros }: Record<"readMicros" | "writeMicros", number> = JSON.parse(
-    execFileSync(process.execPath, args, { encoding: "utf8" }),
-  ).costs;
-  const reads = shareOf(operation, "get");
-  return reads * readMicros + (1 - reads) * writeMicros;
 }

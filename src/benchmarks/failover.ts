@@ -52,10 +52,13 @@ export async function measureFailover(
     readonly client: TargetSpec["client"];
     readonly victim: number;
     readonly watchMs: number;
+    /** @default 5000 */
+    readonly timeoutMs?: number;
   },
 ): Promise<FailoverResult> {
   const { addresses, pids } = servers;
-  const target = await openTarget({ client: options.client, addresses, pids, timeoutMs: 5_000 });
+  const { client, timeoutMs = 5_000 } = options;
+  const target = await openTarget({ client, addresses, pids, timeoutMs });
   const load = new Load(target, options);
   const paced = new PacedLoad(options, (dueMs, index) => load.call(index, dueMs));
   await sleep(WARM_UP_MS);

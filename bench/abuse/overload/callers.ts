@@ -6,12 +6,14 @@
 // does not count as a slow rejection.
 
 import { fork } from "node:child_process";
+import { once } from "node:events";
 import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Histogram } from "../../../src/base/structures/histogram.ts";
 import { CacheError, connect } from "../../../src/index.ts";
 import { keepTo } from "../../lib/cores.ts";
+import { TIMEOUT_MS } from "../../lib/timeout.ts";
 
 /**
  * One period of load. With `rate`, calls start on a fixed schedule (open loop). Without it, each of the
@@ -48,7 +50,6 @@ interface Cache {
   set(key: string, value: string): Promise<unknown>;
 }
 
-const TIMEOUT_MS = 1_000;
 const KEYS = 20_000;
 const VALUE = "abcdefghij".repeat(10);
 const LATE_MS = 50;
@@ -68,20 +69,24 @@ export async function startCallers(url: string, areApart: boolean): Promise<Call
   const child = fork(file, [url, areApart ? "apart" : "shared"], {
     execArgv: file.endsWith(".ts") ? ["--import", "tsx"] : [],
   });
+  const exited = once(child, "exit").then(
+    ([code]) => new Error(`A process of callers ended with ${code}`),
+    (error: unknown) => error,
+  );
   const next = () =>
     new Promise<unknown>((resolve, reject) => {
       child.once("message", resolve);
-      child.once("exit", (code) => reject(new Error(`A process of callers ended with ${code}`)));
+      void exited.then(reject);
     });
   await next();
   return {
     pid: child.pid!, // the process has started
     run: async (phase) => {
       const report = next();
-      child.send(phase);
+      if (child.connected) child.send(phase);
       return (await report) as PhaseReport;
     },
-    stop: () => child.disconnect(),
+    stop: () => void child.kill(),
   };
 }
 

@@ -8,17 +8,36 @@ import { type Operation, VALUES, type Workload } from "./workloads.ts";
 
 const require = createRequire(import.meta.url);
 const TTL_SECONDS = 600;
+const RINGHOLD_OPTIONS = {
+  ringhold: {},
+  "ringhold+records": { records: true },
+  "ringhold+async": { write: "async" },
+  "ringhold+near": { near: true },
+} as const;
+const CLIENT_SIDE_CACHE = {
+  RESP: 3,
+  clientSideCache: { ttl: 0, maxEntries: 0, evictPolicy: "LRU" },
+} as const;
 
-export type ClientName = "ringhold" | "ringhold+records" | "ioredis" | "node-redis" | "sockets";
-export type Calls = Readonly<Record<Operation, (key: string) => Promise<unknown>>>;
+export type ClientName =
+  | keyof typeof RINGHOLD_OPTIONS
+  | "ioredis"
+  | "node-redis"
+  | "node-redis+near"
+  | "sockets";
+export interface Calls extends Readonly<Record<Operation, (key: string) => Promise<unknown>>> {
+  /** Bare sockets cannot be closed. */
+  readonly close?: (() => unknown) | undefined;
+}
 
 interface RedisClient {
   get(key: string): Promise<string>;
   set(key: string, value: string, ...options: readonly unknown[]): Promise<unknown>;
   incr(key: string): Promise<number>;
+  disconnect(): unknown;
 }
 
-/** Connects a client. The connection lasts until the process exits. */
+/** Connects a client. The connection lasts until `close`, or until the process exits. */
 export async function openClient(
   name: ClientName,
   addresses: readonly string[],
@@ -30,15 +49,19 @@ export async function openClient(
   switch (name) {
     case "ringhold":
     case "ringhold+records":
-      return openRinghold(addresses, value, name === "ringhold+records");
+    case "ringhold+async":
+    case "ringhold+near":
+      return openRinghold(addresses, value, name);
     case "ioredis": {
       const { Redis }: { Redis: new (url: string, options: object) => RedisClient } = require("ioredis6");
       const client = new Redis(url, { enableAutoPipelining: workload.callers > 1 });
       return redisCalls(client, (key) => client.set(key, text(), "EX", TTL_SECONDS));
     }
-    case "node-redis": {
+    case "node-redis":
+    case "node-redis+near": {
       const redis: { createClient(options: object): { connect(): Promise<RedisClient> } } = require("redis6");
-      const client = await redis.createClient({ url }).connect();
+      const options = name === "node-redis" ? { url } : { url, ...CLIENT_SIDE_CACHE };
+      const client = await redis.createClient(options).connect();
       return redisCalls(client, (key) => client.set(key, text(), { EX: TTL_SECONDS }));
     }
     case "sockets":
@@ -46,18 +69,28 @@ export async function openClient(
   }
 }
 
-async function openRinghold(addresses: readonly string[], value: unknown, records: boolean): Promise<Calls> {
+async function openRinghold(
+  addresses: readonly string[],
+  value: unknown,
+  name: keyof typeof RINGHOLD_OPTIONS,
+): Promise<Calls> {
   // Load the built package rather than the sources, because that is what applications run.
   const library: { connect: typeof connect } = require("ringhold");
-  const cache = await library.connect({ seeds: addresses, timeout: 5_000, records });
+  const cache = await library.connect({ seeds: addresses, ...RINGHOLD_OPTIONS[name] });
   return {
     get: (key) => cache.get(key),
     set: (key) => cache.set(key, value, 1_000 * TTL_SECONDS),
     increment: (key) => cache.increment(key, 1, "1m"),
+    close: () => cache.close(),
   };
 }
 
 /** `INCR` sets no TTL, unlike Ringhold's increment. A rate limiter would need a further command for that. */
 function redisCalls(client: RedisClient, set: Calls["set"]): Calls {
-  return { get: async (key) => JSON.parse(await client.get(key)), set, increment: (key) => client.incr(key) };
+  return {
+    get: async (key) => JSON.parse(await client.get(key)),
+    set,
+    increment: (key) => client.incr(key),
+    close: () => client.disconnect(),
+  };
 }

@@ -8,7 +8,7 @@ const CALLERS = 8;
 const PRODUCTS = 300;
 
 export class Visitors {
-  /** Responses with another status than 200. */
+  /** Requests without a response, or with another status than 200. */
   failed = 0;
   readonly #port: number;
   readonly #agent = new Agent({ keepAlive: true });
@@ -26,15 +26,17 @@ export class Visitors {
     }
   }
 
-  /** Requests product pages for this long, and returns how many. */
+  /** Requests product pages for this long, and returns how many succeeded. */
   async browse(seconds: number): Promise<number> {
-    const [before, endMs] = [this.#sent, performance.now() + 1_000 * seconds];
+    const [before, endMs] = [this.#sent - this.failed, performance.now() + 1_000 * seconds];
     const call = async (): Promise<void> => {
       while (performance.now() < endMs)
-        await this.#get(`/${(this.#sent * 7) % PRODUCTS}`, this.#sent++ % VISITORS);
+        await this.#get(`/${(this.#sent * 7) % PRODUCTS}`, this.#sent++ % VISITORS).catch(
+          () => this.failed++,
+        );
     };
     await Promise.all(Array.from({ length: CALLERS }, call));
-    return this.#sent - before;
+    return this.#sent - this.failed - before;
   }
 
   async #get(path: string, visitor: number): Promise<IncomingMessage> {

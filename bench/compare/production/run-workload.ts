@@ -10,14 +10,13 @@ import type { Measurement } from "../../../src/benchmarks/load/measurement.ts";
 import type { Work } from "../../../src/benchmarks/load/workload.ts";
 import { startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
 import { startReplicatedRedis } from "../../lib/replicated-redis.ts";
+import { TIMEOUT_MS } from "../../lib/timeout.ts";
 import type { Workload } from "./workloads.ts";
 
 export const PHASES = ["start", "steady", "kill"] as const;
 export type Phases = Readonly<Record<(typeof PHASES)[number], Measurement>>;
 
 export const PROCESSES = 4;
-/** The default of Ringhold's client. ioredis, which has none, gets the same. */
-const TIMEOUT_MS = 1_000;
 const TTL_MS = 3_600_000;
 /** The rate rises during this fraction of the start. */
 const RAMP_SHARE = 0.6;
@@ -27,12 +26,14 @@ export interface RunSize {
   readonly startMs: number;
   /** The length of each phase after the start. */
   readonly phaseMs: number;
+  /** The length of the last phase, if it differs. */
+  readonly killMs?: number;
 }
 
 /** Runs the workload on the nodes and client of a built `checkout`, or on Valkey if there is none. */
 export async function runWorkload(
   workload: Workload,
-  { keys, startMs, phaseMs }: RunSize,
+  { keys, startMs, phaseMs, killMs = phaseMs }: RunSize,
   checkout: string | undefined,
 ): Promise<Phases> {
   const work: Work = {
@@ -42,7 +43,7 @@ export async function runWorkload(
     outstanding: PROCESSES,
     rampMs: RAMP_SHARE * startMs,
     warmupMs: startMs,
-    measureMs: 2 * phaseMs,
+    measureMs: phaseMs + killMs,
   };
   const { addresses, pids, stop } = await (checkout === undefined
     ? startReplicatedRedis(2)
@@ -56,7 +57,7 @@ export async function runWorkload(
   const kill = (): Promise<void> => {
     killedMicros = cpuMicrosOf([pids[1]!]);
     process.kill(pids[1]!, "SIGKILL");
-    return sleep(phaseMs);
+    return sleep(killMs);
   };
   try {
     await fillKeys({ target, work });
