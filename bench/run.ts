@@ -6,13 +6,15 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { packageFolder } from "../src/local/package-folder.ts";
 
-const GROUPS = ["micro", "cluster", "compare", "abuse"] as const;
+const GROUPS = ["micro", "cluster", "compare", "abuse", "."] as const;
 /** Subcommands of `ringhold bench`, with what they measure. */
 const SHIPPED: Readonly<Record<string, string>> = {
   load: "One type of call or a mix on one cluster, in a closed or open loop",
   failover: "The effect on calls when a node is killed",
   rebalance: "The effect on calls when nodes are added and removed",
 };
+/** Released names, with the benchmark that answers the same question and takes the same arguments. */
+const ALIASES: ReadonlyMap<string, string> = new Map([["snapshot-file", "snapshot"]]);
 const DEFAULTS = ["ring", "store", "codec"] as const;
 
 interface Benchmark {
@@ -27,7 +29,7 @@ const root = packageFolder();
 function listBenchmarks(): Benchmark[] {
   const own = GROUPS.flatMap((group) =>
     readdirSync(join(root, "bench", group))
-      .filter((file) => file.endsWith(".ts"))
+      .filter((file) => file.endsWith(".ts") && file !== "run.ts")
       .map((file) => {
         const name = file.slice(0, -".ts".length);
         const about = firstSentence(readFileSync(join(root, "bench", group, file), "utf8"));
@@ -55,7 +57,7 @@ function run(program: string, args: readonly string[]): void {
 
 const [name, ...args] = process.argv.slice(2);
 const benchmarks = listBenchmarks();
-const names: readonly string[] = name === undefined ? DEFAULTS : [name];
+const names: readonly string[] = name === undefined ? DEFAULTS : [ALIASES.get(name) ?? name];
 const chosen = benchmarks.filter((benchmark) => names.includes(benchmark.name));
 if (chosen.length === 0) {
   if (name !== "list") process.stderr.write(`There is no benchmark ${name}. These exist:\n`);

@@ -1,0 +1,100 @@
+// Measures all tables of docs/performance.md and the README's summary, and writes them in place.
+//
+// Each table is written as soon as it is measured, and one that fails does not stop the others.
+// `report/method.ts` describes the method. Run with `npm run bench -- report --help`.
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { availableParallelism, cpus } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { oneOf, parsePositive, runBenchmark } from "../src/benchmarks/arguments.ts";
+import { requireRedis } from "../src/benchmarks/peers/find-redis-server.ts";
+import { packageFolder } from "../src/local/package-folder.ts";
+import { requireLibraries } from "./compare/express/application.ts";
+import { renderMarkdown, withBlock, withSummary } from "./report/markdown.ts";
+import { FULL, type Method, TRIAL } from "./report/method.ts";
+import { TABLE_NAMES, type Table, type TableName } from "./report/table.ts";
+import { measureInProcess } from "./report/table-process.ts";
+
+const HELP = `Usage: npm run bench -- report [options]
+
+  --only A,B   any of ${TABLE_NAMES.join(", ")} (default all)
+  --share X    fraction of the production workloads' published rates, such as 0.5 (default 1)
+  --dry-run    prints the tables, and writes nothing
+  --trial      a dry run of one short round, whose figures mean nothing
+
+Needs Linux, an idle machine, Valkey 9.1 or later, and for express \`test/adapters/run.sh --install\`.
+Exits with 1 if a table or a run could not be measured. Failed calls are results, and do not count.
+`;
+
+const OPTIONS = {
+  only: { type: "string", default: TABLE_NAMES.join() },
+  share: { type: "string", default: "1" },
+  "dry-run": { type: "boolean", default: false },
+  trial: { type: "boolean", default: false },
+  help: { type: "boolean", default: false },
+} as const;
+
+interface Settings {
+  readonly names: readonly TableName[];
+  readonly method: Method;
+  readonly setup: string;
+  readonly isDryRun: boolean;
+}
+
+const usageCode = await runBenchmark({ help: HELP, read: readSettings, run }, process.argv.slice(2));
+process.exitCode ??= usageCode;
+
+function readSettings(args: readonly string[]): Settings | undefined {
+  const { values } = parseArgs({ args: [...args], options: OPTIONS });
+  if (values.help) return undefined;
+  const names = values.only.split(",").map((name) => oneOf("only", name.trim(), TABLE_NAMES));
+  const method = { ...(values.trial ? TRIAL : FULL), share: parsePositive("share", values.share) };
+  if (names.includes("express")) requireLibraries();
+  return { names, method, setup: describeSetup(), isDryRun: values.trial || values["dry-run"] };
+}
+
+function describeSetup(): string {
+  const { product, title } = requireRedis();
+  if (product !== "Valkey")
+    throw new Error(`The report compares with Valkey, found ${title}: set VALKEY_SERVER`);
+  const { version }: { version: string } = JSON.parse(
+    readFileSync(join(packageFolder(), "package.json"), "utf8"),
+  );
+  const machine = `${availableParallelism()} cores of ${cpus()[0]?.model.trim()}`;
+  const date = new Date().toISOString().slice(0, 10);
+  return `Ringhold ${version}, Node.js ${process.versions.node} and ${title} on ${machine}, ${date}.`;
+}
+
+async function run({ names, method, setup, isDryRun }: Settings): Promise<void> {
+  console.log(setup);
+  const failed = new Set<TableName>();
+  for (const name of names) {
+    const startMs = performance.now();
+    console.log(`\n== ${name}`);
+    try {
+      const { table, isComplete } = await measureInProcess(name, method);
+      console.log(`\n${renderMarkdown(table)}\n`);
+      if (table.summary !== undefined) console.log(table.summary.join(" | "));
+      if (!isComplete) failed.add(name);
+      if (!isDryRun) write(name, table, setup);
+    } catch (error) {
+      console.error(error);
+      failed.add(name);
+    }
+    console.log(`== ${name} took ${Math.round((performance.now() - startMs) / 1_000)} s`);
+  }
+  if (failed.size === 0) return;
+  console.error(`Some tables are outdated or incomplete. Repeat them with --only ${[...failed].join()}`);
+  process.exitCode = 1;
+}
+
+function write(name: TableName, table: Table, setup: string): void {
+  const edit = (page: string, change: (text: string) => string): void => {
+    const path = join(packageFolder(), page);
+    writeFileSync(path, withBlock(change(readFileSync(path, "utf8")), { name: "setup", text: setup }));
+  };
+  const { summary } = table;
+  edit("docs/performance.md", (page) => withBlock(page, { name, text: renderMarkdown(table) }));
+  if (summary !== undefined) edit("README.md", (page) => withSummary(page, summary));
+}

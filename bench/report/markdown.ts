@@ -1,0 +1,37 @@
+// Puts tables into Markdown pages, between the comments `<!-- report:NAME -->` and `<!-- /report:NAME -->`.
+
+import type { SummaryRow, Table } from "./table.ts";
+
+/** Returns the table with its note. */
+export function renderMarkdown({ head, rows, note }: Table): string {
+  const lines = [renderRow(head), `|${"---|".repeat(head.length)}`, ...rows.map(renderRow)];
+  return [...lines, ...(note === undefined ? [] : ["", note])].join("\n");
+}
+
+/** Returns the page with a new text in one block. @throws {Error} if the block's markers are missing */
+export function withBlock(page: string, { name, text }: Readonly<Record<"name" | "text", string>>): string {
+  return editBlock(page, name, () => text);
+}
+
+/** Returns the page with one row of its summary replaced. @throws {Error} if no row has that label */
+export function withSummary(page: string, row: SummaryRow): string {
+  return editBlock(page, "summary", (text) => {
+    const lines = text.split("\n");
+    const index = lines.findIndex((line) => line.startsWith(renderRow([row[0]])));
+    if (index < 0) throw new Error(`The summary has no row "${row[0]}"`);
+    return lines.with(index, renderRow(row)).join("\n");
+  });
+}
+
+function editBlock(page: string, name: string, change: (text: string) => string): string {
+  const [opening, closing] = [`<!-- report:${name} -->`, `<!-- /report:${name} -->`];
+  const start = page.indexOf(opening);
+  const end = page.indexOf(closing, start);
+  if (start < 0 || end < 0) throw new Error(`The page needs ${opening}, followed by ${closing}`);
+  const text = change(page.slice(start + opening.length, end).trim());
+  return `${page.slice(0, start)}${opening}\n${text}\n${page.slice(end)}`;
+}
+
+function renderRow(cells: readonly string[]): string {
+  return `| ${cells.join(" | ")} |`;
+}
