@@ -4,7 +4,7 @@
 import { BentoCache, bentostore } from "bentocache";
 import { memoryDriver } from "bentocache/drivers/memory";
 import { redisDriver } from "bentocache/drivers/redis";
-import { runCaller } from "../../.tools/bench/stampede/caller.js";
+import { runCaller } from "../../.tools/bench/compare/stampede/caller.js";
 
 await runCaller(async ({ addresses, ttlMs: ttl, staleMs: grace }) => {
   const [host, port] = addresses[0].split(":");
