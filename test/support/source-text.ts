@@ -25,11 +25,16 @@ type Kind = "code" | "comment" | "text";
 
 export function scanSource(text: string): SourceText {
   const kinds = classify(text);
-  const keep = (wanted: (kind: Kind) => boolean): string =>
-    Array.from({ length: text.length }, (_, index) => {
-      const char = text[index]!;
-      return char === "\n" || wanted(kinds[index]!) ? char : " ";
-    }).join("");
+  // Copies runs of one kind: a string for each character would take seconds for the whole project.
+  const keep = (wanted: (kind: Kind) => boolean): string => {
+    const runs: string[] = [];
+    for (let start = 0, end = 0; start < text.length; start = end) {
+      while (end < text.length && kinds[end] === kinds[start]) end++;
+      const run = text.slice(start, end);
+      runs.push(wanted(kinds[start]!) ? run : run.replace(/[^\n]+/g, (line) => " ".repeat(line.length)));
+    }
+    return runs.join("");
+  };
   return {
     text,
     withoutComments: keep((kind) => kind !== "comment"),
@@ -79,11 +84,11 @@ function classify(text: string): Kind[] {
   while (index < text.length) {
     const char = text[index]!;
     const open = templates.length - 1;
-    if (text.startsWith("//", index) || (index === 0 && text.startsWith("#!"))) {
+    if ((char === "/" && text[index + 1] === "/") || (index === 0 && text.startsWith("#!"))) {
       const end = endOr(text.indexOf("\n", index), text.length);
       mark(index, end, "comment");
       index = end;
-    } else if (text.startsWith("/*", index)) {
+    } else if (char === "/" && text[index + 1] === "*") {
       const end = endOr(text.indexOf("*/", index + 2), text.length) + 2;
       mark(index, end, "comment");
       index = end;
