@@ -9,7 +9,7 @@ import type { Entry } from "../../src/core/messages/values.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { SnapshotReader } from "../../src/disk/snapshot-reader.ts";
 import { FIXTURE_HEAD, FIXTURE_RULES, fixtureStore } from "../fixtures/snapshot-1.ts";
-import { budget } from "../support/budget.ts";
+import { budget, IS_QUICK_TIER } from "../support/budget.ts";
 import { contentOf, entry, fill, HEAD, newFolder, newStore, WALL_MS, write } from "./fixture.ts";
 
 /** Loads a snapshot file into a new store, and closes the file. */
@@ -129,7 +129,9 @@ test("a slot larger than a piece, and a value larger than the buffer, come back 
   expect(contentOf(copy)).toEqual(contentOf(store));
 });
 
-test("a file of many megabytes comes back whole, and up to where it cannot be read on", async () => {
+test("a file of many megabytes comes back whole, and up to where it cannot be read on", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const file = join(await newFolder(), "long");
   const store = newStore(64 * 1024 * 1024);
   fill(

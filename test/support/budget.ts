@@ -1,7 +1,10 @@
-// The size of a property test or a search. A test file that imports this module runs in two tiers: with the
-// small budget in `npm test`, and with the full one in `npm run test:long`.
+// How much of a test file runs in each tier. A file that imports this module runs in two: with the small
+// budget and without its slow cases in `npm test`, and in full in `npm run test:long`.
+
+/** Whether this is `npm test`. `{ skip: IS_QUICK_TIER }` leaves a slow case to the long tier. */
+export const IS_QUICK_TIER: boolean = process.env.TEST_BUDGET === "small";
 
 /** Returns the number of runs, or the depth, for the current tier. `small` defaults to a tenth. */
 export function budget(full: number, small: number = Math.ceil(full / 10)): number {
-  return process.env.TEST_BUDGET === "small" ? small : full;
+  return IS_QUICK_TIER ? small : full;
 }

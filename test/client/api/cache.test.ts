@@ -8,6 +8,7 @@ import { connect } from "../../../src/client/api/connect.ts";
 import { wallMsOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { Failure } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
+import { IS_QUICK_TIER } from "../../support/budget.ts";
 import { closedAddress, NO_SUCH_HOST } from "../../support/closed-address.ts";
 import { FakeCluster, type FakeClusterOptions } from "../fake-node.ts";
 
@@ -393,7 +394,9 @@ describe("Cache calls", () => {
     expect(await failureOf(cache.setMany([["bad1", 2]]))).toMatchObject({ applied: "no" });
   });
 
-  test("Cache rejects with ERR_OVERLOADED and retryAfterMs when too many calls are in flight", async () => {
+  test("Cache rejects with ERR_OVERLOADED and retryAfterMs when too many calls are in flight", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) node.answer = () => undefined;
 
@@ -406,7 +409,9 @@ describe("Cache calls", () => {
     });
   });
 
-  test("Cache lets the event loop run when rejected calls are retried in a tight loop", async () => {
+  test("Cache lets the event loop run when rejected calls are retried in a tight loop", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) node.answer = () => undefined;
     const calls = Array.from({ length: 100_000 }, () => cache.set("a", 1, { timeout: 1_000 }));
@@ -751,7 +756,9 @@ describe("Cache failing over", () => {
     await workers;
   });
 
-  test("Cache fails by the deadline while all nodes are dead, and works again when one returns", async () => {
+  test("Cache fails by the deadline while all nodes are dead, and works again when one returns", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const { cache, cluster } = await start();
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await waitFor(() => cache.topology().members.every(({ isConnected }) => !isConnected));
@@ -1001,7 +1008,7 @@ describe("connect", () => {
     expect(await cache.set("a", 1)).toBe(true);
   });
 
-  test("connect names every seed and why it failed", async () => {
+  test("connect names every seed and why it failed", { skip: IS_QUICK_TIER }, async () => {
     const http = createServer((_, response) => response.end("hello"));
     const hello = createTcpServer((socket) => socket.on("error", () => {}).end("220 mail.example.com\r\n"));
     await Promise.all(

@@ -4,7 +4,7 @@ import { Packr } from "msgpackr";
 import { describe, expect, test } from "vitest";
 import { decodeValue, encodeValue } from "../../../src/client/values/value-codec.ts";
 import type { ValueFormat } from "../../../src/core/messages/values.ts";
-import { budget } from "../../support/budget.ts";
+import { budget, IS_QUICK_TIER } from "../../support/budget.ts";
 
 const LIMIT = 8 * 1024 * 1024;
 
@@ -316,7 +316,7 @@ describe("encodeValue refusing", () => {
     expect(encodeValue(new Uint8Array(100), 100).bytes).toHaveLength(100);
   });
 
-  test("encodeValue ends on a value that grows while it is walked", () => {
+  test("encodeValue ends on a value that grows while it is walked", { skip: IS_QUICK_TIER }, () => {
     const wide = Array.from({ length: 1_100 }, () => Array.from({ length: 1_000 }, () => ({})));
 
     expect(() => encodeValue(wide, LIMIT)).toThrowError(expect.objectContaining({ code: "ERR_TOO_LARGE" }));

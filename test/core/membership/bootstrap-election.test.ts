@@ -3,7 +3,7 @@ import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { BootstrapElection, type Verdict } from "../../../src/core/membership/bootstrap-election.ts";
 import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
-import { budget } from "../../support/budget.ts";
+import { budget, IS_QUICK_TIER } from "../../support/budget.ts";
 import { FormationModel } from "./formation-model.ts";
 
 const SEEDS: readonly string[] = ["a:1", "b:1", "c:1"];
@@ -143,9 +143,13 @@ describe("BootstrapElection in any order of events, while processes die and are 
     expect(firstViolation(budget(20_000), BootstrapElection)).toBeUndefined();
   });
 
-  test.each([Hasty, Superficial, Deaf])("founds a second cluster in the mutant %o", (Kind) => {
-    expect(firstViolation(20_000, Kind)).toMatch(/founds beside/);
-  });
+  test.each([Hasty, Superficial, Deaf])(
+    "founds a second cluster in the mutant %o",
+    { skip: IS_QUICK_TIER },
+    (Kind) => {
+      expect(firstViolation(20_000, Kind)).toMatch(/founds beside/);
+    },
+  );
 
   test("eventually founds exactly one cluster", () => {
     for (let seed = 1; seed <= 500; seed++) {

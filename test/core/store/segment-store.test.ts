@@ -26,6 +26,7 @@ import {
   tombstone,
   value,
 } from "../../contract/store-contract.ts";
+import { budget, IS_QUICK_TIER } from "../../support/budget.ts";
 
 describeStore("SegmentStore", (options, hashes) => new SegmentStore(options, hashes));
 describeStore(
@@ -215,7 +216,7 @@ describe("SegmentStore compared with a model store", () => {
           expect(segments.floor(slot)).toBe(model.floor(slot));
         }
       }),
-      { numRuns: 150 },
+      { numRuns: budget(150) },
     );
   });
 
@@ -247,10 +248,10 @@ describe("SegmentStore compared with a model store", () => {
         fc.constantFrom(24_000, 40_000, 80_000),
         // The operating system may grant less memory than the store's budget.
         fc.constantFrom(ARENA_BYTES, 2 * ARENA_BYTES, Number.POSITIVE_INFINITY),
-        (steps, budget, given) => {
-          const bytesMax = Math.min(budget, given);
+        (steps, budgetBytes, given) => {
+          const bytesMax = Math.min(budgetBytes, given);
           const store = new SegmentStore(
-            { bytesMax: budget, tombstoneShare: 0.2, tombstoneTtlMs: 600, segmentBytes: 512 },
+            { bytesMax: budgetBytes, tombstoneShare: 0.2, tombstoneTtlMs: 600, segmentBytes: 512 },
             TEST_HASHES,
             undefined,
             new Giver(given).give,
@@ -266,7 +267,7 @@ describe("SegmentStore compared with a model store", () => {
           expectSubset(store, model, player.wallMs);
         },
       ),
-      { numRuns: 150 },
+      { numRuns: budget(150) },
     );
   });
 
@@ -372,7 +373,7 @@ describe("SegmentStore", () => {
     expect(store.stats().bytes).toBeLessThanOrEqual(2 * 512);
   });
 
-  test("stores and removes 100,000 keys of one slot", () => {
+  test("stores and removes 100,000 keys of one slot", { skip: IS_QUICK_TIER }, () => {
     const store = new SegmentStore({ bytesMax: 32 * 1024 * 1024 }, TEST_HASHES);
     const count = 100_000;
     for (let index = 0; index < count; index++) store.merge(SLOT, value(`{tag}${index}`, 1), T0);
@@ -386,7 +387,9 @@ describe("SegmentStore", () => {
     expect(store.stats().bytes).toBe(0);
   });
 
-  test("merge returns full after too many hash collisions, and reads and deletes still work", () => {
+  test("merge returns full after too many hash collisions, and reads and deletes still work", {
+    skip: IS_QUICK_TIER,
+  }, () => {
     const hashes = { ...TEST_HASHES, hash32: () => 7 };
     const store = new SegmentStore({ bytesMax: 4 * 1024 * 1024 }, hashes);
     const statuses = Array.from(

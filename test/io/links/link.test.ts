@@ -15,6 +15,7 @@ import { decodeFrame, encodeFrame } from "../../../src/wire/codec.ts";
 import { CAPABILITIES } from "../../../src/wire/handshake.ts";
 import { resolveLinkLimits } from "../../../src/wire/limits.ts";
 import { FIRST_TRY } from "../../first-try.ts";
+import { IS_QUICK_TIER } from "../../support/budget.ts";
 import { closedAddress, NO_SUCH_HOST } from "../../support/closed-address.ts";
 import {
   CLIENT,
@@ -320,19 +321,23 @@ describe("dialLink rejects", () => {
   test.each([
     [500, "linux"],
     [2_500, "win32"],
-  ] as const)("a host that takes no connection, after %d ms on %s", async (ms, platform) => {
-    const { address, stop } = await startFull();
-    const spy = vi.spyOn(process, "platform", "get").mockReturnValue(platform);
-    onTestFinished(() => spy.mockRestore());
+  ] as const)(
+    "a host that takes no connection, after %d ms on %s",
+    { skip: IS_QUICK_TIER },
+    async (ms, platform) => {
+      const { address, stop } = await startFull();
+      const spy = vi.spyOn(process, "platform", "get").mockReturnValue(platform);
+      onTestFinished(() => spy.mockRestore());
 
-    const error = await failureOf(dial(address));
+      const error = await failureOf(dial(address));
 
-    expect(error).toMatchObject({
-      code: "ERR_UNREACHABLE",
-      message: expect.stringMatching(`was not accepted within ${ms} ms`),
-    });
-    await stop();
-  });
+      expect(error).toMatchObject({
+        code: "ERR_UNREACHABLE",
+        message: expect.stringMatching(`was not accepted within ${ms} ms`),
+      });
+      await stop();
+    },
+  );
 
   test("a silent WebSocket server with ERR_UNREACHABLE at the timeout", async () => {
     const http = createServer();
@@ -629,7 +634,9 @@ describe("a link", () => {
     expect(near.closes).toEqual([]);
   });
 
-  test("carries the largest value with the longest key, written in small segments", async () => {
+  test("carries the largest value with the longest key, written in small segments", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const acceptor = await startAcceptor();
     const proxy = await startDrippingProxy(acceptor.address, 1_400);
     const near = await dial(proxy);
@@ -714,7 +721,9 @@ describe("a link", () => {
     expect(far.link!.bufferedBytes).toBeLessThan(5 * 1024 * 1024);
   });
 
-  test("limits the total output buffered for stalled clients, and still serves one that reads", async () => {
+  test("limits the total output buffered for stalled clients, and still serves one that reads", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const limits = resolveLinkLimits();
     const acceptor = await startAcceptor({ limits: { ...limits, unreadBytesMax: 2 * 1024 * 1024 } });
     acceptor.onOpen = (end) => {
@@ -770,7 +779,9 @@ describe("a link", () => {
     expect(acceptor.ends[0]!.closes).toEqual([]);
   });
 
-  test("disconnects a client that stops reading a frame, but not one that reads slowly", async () => {
+  test("disconnects a client that stops reading a frame, but not one that reads slowly", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const valueBytes = 64 * 1024 * 1024;
     const acceptor = await startAcceptor({
       limits: { ...resolveLinkLimits(valueBytes), readerStallMs: 400 },
@@ -795,7 +806,7 @@ describe("a link", () => {
     expect(acceptor.ends[0]!.closes).toEqual([]);
   });
 
-  test("limits the total size of incomplete frames", async () => {
+  test("limits the total size of incomplete frames", { skip: IS_QUICK_TIER }, async () => {
     const limits = { ...resolveLinkLimits(), unfinishedBytesMax: 4 * 1024 * 1024 };
     const acceptor = await startAcceptor({ limits });
     const honest = await dial(acceptor.address);
