@@ -323,8 +323,6 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.lease.end();
     parts.idle.noteWork(now);
     parts.peers.leapt(now);
-
-    // Clocks, and the promises and cutoffs that expire with time.
     parts.clockSkew.review();
     return parts.time.at(realNow);
   }

@@ -1034,6 +1034,22 @@ describe("ClientCore under load", () => {
       expect(harness.settled.get(hurried)?.atMs).toBe(harness.nowMs);
     });
 
+    test("refuses a queued get without sending it when its answer would come too late", () => {
+      const harness = Harness.connected({ nodes: 1, replicas: 1 });
+      const asked = new Set<string>();
+      harness.nodes[0]!.answer = (request) => {
+        if (request.kind === "get") asked.add(request.key);
+        return 100;
+      };
+
+      const calls = Array.from({ length: 20_000 }, (_, index) => harness.get(`key ${index}`));
+      harness.advance(990);
+
+      const unsent = calls.filter((_, index) => !asked.has(`key ${index}`));
+      expect(unsent.length).toBeGreaterThan(0);
+      expect(harness.error(unsent[0]!)).toMatchObject({ code: "ERR_OVERLOADED" });
+    });
+
     test("says beforehand what it would refuse, and refuses no call of a bulk call", () => {
       const harness = Harness.connected({ nodes: 1, replicas: 1 });
       const [node] = harness.nodes;
