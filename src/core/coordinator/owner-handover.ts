@@ -28,6 +28,8 @@ import { OWNER_SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { OwnerQuery, type OwnerQueryResult } from "./owner-query.ts";
 
+const NOT_HANDED_OVER = "The key is moving between two nodes, one of which does not answer";
+
 /** A request that waits for a handover. */
 export interface HeldRequest {
   readonly request: GetRequest | WriteRequest;
@@ -69,9 +71,10 @@ export class OwnerHandover {
     const slot = slotOfKey(request.key);
     const isOwner = view.ring?.ownerOf(slot) === view.self;
     const member = this.#memberToAsk(request, now);
-    // A client that has passed over the owner has already waited for it.
-    const silenceMs = this.#isMoving(slot, now) ? OWNER_SILENCE_MS : STALL_MS;
-    if (member === undefined || !this.#isWorthAsking(member, silenceMs, now)) {
+    // The client of a retry has already waited for the owner.
+    const isPatient = request.kind === "write" && request.attempt === 1 && this.#isMoving(slot, now);
+    const silenceMsMax = isPatient ? OWNER_SILENCE_MS : STALL_MS;
+    if (member === undefined || this.#silenceMs(member, now) >= silenceMsMax) {
       held.resume(isOwner, now);
       return;
     }
@@ -80,15 +83,14 @@ export class OwnerHandover {
       this.#requestContext.pending--;
       if (result === "ringChanged") this.hold(held, at);
       else if (result === "answered" && !isOwner) this.#forward(held, member, at);
+      // A longer wait would make this node seem silent too. After a timeout, the client asks it again.
+      else if (result === "silent" && this.#silenceMs(member, at) < silenceMsMax)
+        this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", NOT_HANDED_OVER, { elsewhere: true });
       else held.resume(isOwner, at);
     };
-    const plan = {
-      key: request.key,
-      slot,
-      member,
-      takesEntry: isOwner,
-      isWorthAsking: (at: Now): boolean => this.#isWorthAsking(member, silenceMs, at),
-    };
+    const isSilent = (at: Now): boolean =>
+      Math.min(this.#silenceMs(member, at), at.monoMs - now.monoMs) >= STALL_MS;
+    const plan = { key: request.key, slot, member, takesEntry: isOwner, isSilent };
     this.#requestContext.pending++;
     new OwnerQuery(this.#context, plan, done).start(now);
   }
@@ -131,13 +133,13 @@ export class OwnerHandover {
     return previous === view.ring?.ownerOf(slot) ? undefined : previous;
   }
 
-  /** Silence is timed per member, so that only the first requests wait for it. */
-  #isWorthAsking(member: MemberId, silenceMs: number, { monoMs }: Now): boolean {
+  /** Times the silence of a member that owes an answer, so that only the first requests wait for it. */
+  #silenceMs(member: MemberId, { monoMs }: Now): number {
     const { view, isSilentSince } = this.#context;
-    if (!view.isUsable(member)) return false;
+    if (!view.isUsable(member)) return Number.POSITIVE_INFINITY;
     const askedMs = this.#askedMs.get(member);
-    if (askedMs !== undefined && isSilentSince?.(member, askedMs)) return monoMs < askedMs + silenceMs;
+    if (askedMs !== undefined && isSilentSince?.(member, askedMs)) return monoMs - askedMs;
     this.#askedMs.set(member, monoMs);
-    return true;
+    return 0;
   }
 }

@@ -19,11 +19,10 @@ export interface OwnerQueryPlan {
   readonly member: MemberId;
   /** Whether to store the member's last write of the key here. */
   readonly takesEntry: boolean;
-  /** False once the member has been silent for too long. */
-  isWorthAsking(now: Now): boolean;
+  isSilent(now: Now): boolean;
 }
 
-export type OwnerQueryResult = "answered" | "unanswered" | "ringChanged";
+export type OwnerQueryResult = "answered" | "silent" | "unanswered" | "ringChanged";
 
 /** Calls `done` exactly once, at the latest when a client would fail over from a node that does not answer. */
 export class OwnerQuery implements Task {
@@ -91,7 +90,8 @@ export class OwnerQuery implements Task {
   }
 
   timer(now: Now): void {
-    if (now.monoMs >= this.#deadlineMs || !this.#plan.isWorthAsking(now)) this.#finish("unanswered", now);
+    if (this.#plan.isSilent(now)) this.#finish("silent", now);
+    else if (now.monoMs >= this.#deadlineMs) this.#finish("unanswered", now);
     else if (this.#isRefused) this.#ask(now);
     else this.#context.wake(this, now.monoMs + ASK_AGAIN_MS);
   }
