@@ -48,7 +48,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly lineage?: NodeCore["lineage"];
   /** See {@link NodeCore.safety}. */
   safety?: NodeCore["safety"];
-  readonly view?: NodeCore["view"];
+  readonly view?: NodeCore["view"] | undefined;
   readonly mayExit?: boolean;
   readonly stopKind?: StopKind | undefined;
   standing?(now: Now): NodeIdentity["standing"];

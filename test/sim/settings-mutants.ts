@@ -1,6 +1,7 @@
 // Mutants that ignore a setting, or break a promise that holds in all of them. `controls.ts` lists them.
 
 import { OwnerHandover } from "../../src/core/coordinator/owner-handover.ts";
+import { WriteRouter } from "../../src/core/coordinator/write-router.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
 import { LocalCopy } from "../../src/core/quorum/local-copy.ts";
@@ -12,6 +13,8 @@ import { createCoreClient, createCoreNode } from "./subjects.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
 type Overrides = Control["overrides"];
+
+const routeWrite = WriteRouter.prototype.write;
 
 function changingRequests(change: (request: ClientRequest) => ClientRequest): Overrides {
   class Mutant extends WrappedNode {
@@ -104,11 +107,11 @@ export const SETTINGS_MUTANTS: readonly Control[] = [
   {
     name: "unordered-async",
     title: "any replica coordinates an asynchronous set",
-    overrides: changingRequests((request) =>
-      request.kind === "write" && !needsCurrent(request.change)
-        ? { ...request, isDecidedHere: true }
-        : request,
-    ),
+    overrides: changingMethods(WriteRouter.prototype, {
+      write(this: WriteRouter, request, replyTo, isForwarded, now) {
+        routeWrite.call(this, request, replyTo, isForwarded || !needsCurrent(request.change), now);
+      },
+    }),
     scenario: "async-order",
     catches: ["changes are linearizable"],
   },

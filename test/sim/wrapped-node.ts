@@ -18,6 +18,10 @@ export class WrappedNode implements NodeMachine {
     return this.core.genesisId;
   }
 
+  get view() {
+    return this.core.view;
+  }
+
   get lineage() {
     return this.core.lineage;
   }

@@ -96,9 +96,11 @@ export class OwnerHandover {
   }
 
   #forward({ request, replyTo, resume }: HeldRequest, owner: MemberId, now: Now): void {
+    // An owner that cannot serve although this replica is in sync has a fault, such as a wrong clock.
+    const isInSync = this.#context.slots.isInSync(slotOfKey(request.key));
     const tell = (reply: ClientReply, at: Now): void => {
-      // An owner whose clock is wrong answers queries, but refuses every write.
-      if (reply.kind === "failed" && reply.code === "ERR_NO_QUORUM" && reply.elsewhere) resume(false, at);
+      const isRefused = reply.kind === "failed" && reply.code === "ERR_NO_QUORUM" && reply.elsewhere;
+      if (isRefused && isInSync) resume(false, at);
       else this.#requestContext.replies.send(replyTo, "id" in reply ? { ...reply, id: replyTo.id } : reply);
     };
     this.#forwards.send(request, { type: "own", id: 0, tell }, owner, now);
@@ -136,7 +138,10 @@ export class OwnerHandover {
   /** Times the silence of a member that owes an answer, so that only the first requests wait for it. */
   #silenceMs(member: MemberId, { monoMs }: Now): number {
     const { view, isSilentSince } = this.#context;
-    if (!view.isUsable(member)) return Number.POSITIVE_INFINITY;
+    // A member that has only just joined may not be connected yet.
+    const isJoining =
+      view.isMember(member) && view.previousRing?.has(member) === false && !view.mayBeInSync(member);
+    if (!view.isUsable(member) && !isJoining) return Number.POSITIVE_INFINITY;
     const askedMs = this.#askedMs.get(member);
     if (askedMs !== undefined && isSilentSince?.(member, askedMs)) return monoMs - askedMs;
     this.#askedMs.set(member, monoMs);

@@ -3,7 +3,7 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { replicateOf } from "../messages/replicas.ts";
-import { TRY_AGAIN } from "../messages/special-values.ts";
+import { NO_DEADLINE, TRY_AGAIN } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Answer } from "../quorum/read-round.ts";
@@ -31,7 +31,7 @@ export class OwnerQuery implements Task {
   readonly #plan: OwnerQueryPlan;
   readonly #done: (result: OwnerQueryResult, now: Now) => void;
   #deadlineMs = 0;
-  #isRefused = false;
+  #mustAskAgain = false;
   /** The value is read only after its head has shown that this node lacks it. */
   #wantsValue = false;
 
@@ -60,15 +60,17 @@ export class OwnerQuery implements Task {
     const id = this.#context.register(this);
     const read = { kind: "read", id, ringId: view.ring.id, key, ...NO_OPERATION } as const;
     outbox.peer(member, this.#wantsValue ? read : { ...read, select: HEAD });
-    this.#isRefused = false;
+    this.#mustAskAgain = !view.isUsable(member);
     this.#context.wake(this, now.monoMs + ASK_AGAIN_MS);
   }
 
   readReplied(from: MemberId, { id, status, entry }: Answer["reply"], now: Now): void {
     const { view, replica } = this.#context;
     if (from !== this.#plan.member) return;
-    if (status === TRY_AGAIN || view.ring === undefined) {
-      this.#isRefused = true;
+    // A request can be forwarded only once the member's clock offset is known.
+    const isClockKnown = view.toPeerMono(from, now.monoMs) !== NO_DEADLINE;
+    if (status === TRY_AGAIN || !isClockKnown || view.ring === undefined) {
+      this.#mustAskAgain = true;
     } else if (entry === undefined || !this.#needs(entry)) {
       this.#finish("answered", now);
     } else if (!this.#wantsValue && mayBePartial(entry)) {
@@ -92,7 +94,7 @@ export class OwnerQuery implements Task {
   timer(now: Now): void {
     if (this.#plan.isSilent(now)) this.#finish("silent", now);
     else if (now.monoMs >= this.#deadlineMs) this.#finish("unanswered", now);
-    else if (this.#isRefused) this.#ask(now);
+    else if (this.#mustAskAgain) this.#ask(now);
     else this.#context.wake(this, now.monoMs + ASK_AGAIN_MS);
   }
 
