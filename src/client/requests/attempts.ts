@@ -107,7 +107,7 @@ export class Attempts {
     // Each retry allows for a link of half the bandwidth, since the value may have arrived too late.
     const slowdown = 2 ** Math.min(call.attemptCount, TRANSFER_DOUBLINGS_MAX);
     const usualMs = link.attemptMs(slowdown * requestBytes(request), links);
-    const attemptMs = Math.max(usualMs, call.expiredAt === link ? PATIENCE_MS : 0) + waitingMs(request);
+    const attemptMs = Math.max(usualMs, this.#attemptMsMin(call, link, now)) + waitingMs(request);
     const untilMs = Math.min(call.deadlineMs, now.monoMs + attemptMs);
     const id = this.#table.nextId();
     const bytes = link.weightOf(request);
@@ -138,6 +138,18 @@ export class Attempts {
     const read = request.kind === "get" ? scopeOf(request, view.defaultRead) : undefined;
     const overdueMs = isCommit(request) ? Math.min(untilMs, now.monoMs + attemptMs - COMMIT_MS) : untilMs;
     this.#waitFor(attempt, overdueMs, this.#hedgeAtMs(read, now.monoMs));
+  }
+
+  /** A retried write needs up to three rounds of Paxos. If it expired between them, it would repeat all. */
+  #attemptMsMin(call: Call, link: NodeLink, now: Now): number {
+    if (call.expiredAt === link) return PATIENCE_MS;
+    const needsPrepare = call.attemptCount > 0 && call.request.kind === "write" && !this.#isAsync(call);
+    if (!needsPrepare || isCommit(call.request)) return 0;
+    return Math.min(PATIENCE_MS, (call.deadlineMs - now.monoMs) / 2);
+  }
+
+  #isAsync({ request }: Call): boolean {
+    return request.kind === "write" && (request.write ?? this.#parts.view.defaultWrite) === "async";
   }
 
   /** Sends a read, grouped with the others sent on this link before {@link endGroups}. */
@@ -201,9 +213,10 @@ export class Attempts {
    * as slow or unhealthy.
    */
   #isDecidedThere(call: Call, link: NodeLink): boolean {
-    const { request } = call;
-    const isAsync = request.kind === "write" && (request.write ?? this.#parts.view.defaultWrite) === "async";
-    return (isAsync || isConditionalWrite(request)) && this.#parts.router.bypassesReplica(call, link);
+    return (
+      (this.#isAsync(call) || isConditionalWrite(call.request)) &&
+      this.#parts.router.bypassesReplica(call, link)
+    );
   }
 
   /** Returns the unanswered attempt with this request ID, if it was sent on the link. */
