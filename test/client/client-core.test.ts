@@ -832,6 +832,23 @@ describe("ClientCore and the receiver's clock", () => {
     );
   });
 
+  test("ClientCore gives a retried write time for several rounds when the first replica is silent", () => {
+    const harness = Harness.connected();
+    const [first, second] = harness.replicasOf("a");
+    let allowedMs = 0;
+    first!.answer = () => undefined;
+    second!.answer = (request) => {
+      if (request.kind === "write") allowedMs = request.notAfter - second!.clockOffsetMs - harness.nowMs;
+      return 0;
+    };
+
+    harness.set("a");
+    harness.advance(300);
+
+    expect(allowedMs).toBeGreaterThan(350);
+    expect(allowedMs).toBeLessThanOrEqual(450);
+  });
+
   test("ClientCore sends the next try of a write no earlier than the notAfter of the silent one", () => {
     const harness = Harness.connected();
     const [first] = harness.replicasOf("a");
