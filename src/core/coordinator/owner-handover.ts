@@ -55,7 +55,8 @@ export class OwnerHandover {
   /** Whether the request must go through {@link hold}. */
   concerns(request: GetRequest | WriteRequest, now: Now): boolean {
     if (request.kind === "write") {
-      if (request.write !== "async") return false;
+      // A commit is ordered by Paxos, and a large one cannot be forwarded.
+      if (request.write !== "async" || request.change.type === "commit") return false;
       this.#hasSeenAsync = true;
     } else if (!this.#hasSeenAsync || request.read !== "one") {
       return false;

@@ -24,7 +24,7 @@ export interface OwnerQueryPlan {
 
 export type OwnerQueryResult = "answered" | "silent" | "unanswered" | "ringChanged";
 
-/** Calls `done` exactly once, at the latest when a client would fail over from a node that does not answer. */
+/** Calls `done` exactly once, within the time for which a client waits for a slow node. */
 export class OwnerQuery implements Task {
   registration: Registration | undefined;
   readonly #context: TaskContext;
