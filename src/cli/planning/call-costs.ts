@@ -7,7 +7,7 @@
 import type { CallCosts } from "./capacity.ts";
 
 /** Microseconds on three nodes together. Writes include deletes and increments. */
-const COSTS = { readMicros: 70, writeMicros: 300, readMicrosPerKib: 5, writeMicrosPerKib: 30 } as const;
+const COSTS = { readMicros: 120, writeMicros: 380, readMicrosPerKib: 5, writeMicrosPerKib: 30 } as const;
 
 /** Returns the CPU time of a read and of a write, for values of this average size. */
 export function estimateCosts(valueBytes: number): CallCosts {
