@@ -26,6 +26,7 @@ import type { RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { OWNER_SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
+import { REASONS } from "../write/write-result.ts";
 import { OwnerQuery, type OwnerQueryResult } from "./owner-query.ts";
 
 const NOT_HANDED_OVER = "The key is moving between two nodes, one of which does not answer";
@@ -101,7 +102,8 @@ export class OwnerHandover {
     const isInSync = this.#context.slots.isInSync(slotOfKey(request.key));
     const tell = (reply: ClientReply, at: Now): void => {
       const isRefused = reply.kind === "failed" && reply.code === "ERR_NO_QUORUM" && reply.elsewhere;
-      if (isRefused && isInSync) resume(false, at);
+      // With this reason the owner took the write, and only waited in vain for another replica.
+      if (isRefused && isInSync && reply.message !== REASONS.noMajority) resume(false, at);
       else this.#requestContext.replies.send(replyTo, "id" in reply ? { ...reply, id: replyTo.id } : reply);
     };
     this.#forwards.send(request, { type: "own", id: 0, tell }, owner, now);
