@@ -204,3 +204,54 @@ describe("ClientCore with nodes that are not slow", () => {
     expect(harness.requestsOf(keys[1]!)[0]!.node).toBe(slow.id);
   });
 });
+
+describe("ClientCore with a write that waits for its key", () => {
+  const nodesAskedFor = (harness: Harness, key: string) => harness.requestsOf(key).map(({ node }) => node);
+
+  test.each([
+    [1, 100],
+    [2, 1],
+  ])("sends it to %i nodes when the first finishes later writes in %i ms", (count, otherMs) => {
+    const harness = Harness.connected();
+    warmUp(harness);
+    const first = harness.node("n1");
+    const [popular, other] = keysOwnedBy(harness, first, 2) as [string, string];
+    first.answer = (request) => ("key" in request && request.key === popular ? 600 : otherMs);
+
+    const callId = harness.set(popular);
+    for (let step = 0; step < 70; step++) {
+      harness.advance(10);
+      harness.set(other);
+    }
+
+    expect(nodesAskedFor(harness, popular)).toHaveLength(count);
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+  });
+
+  test("gives it the whole timeout at one node when two of three nodes are left", () => {
+    const harness = Harness.connected({ nodes: 3, seeds: ["h0:7400", "unused:7400"] });
+    const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    third.mode = "refusing";
+    harness.disconnect(third);
+    first.answer = () => 800;
+
+    const callId = harness.set("key");
+    harness.advance(900);
+
+    expect(nodesAskedFor(harness, "key")).toEqual([first.id]);
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+  });
+
+  test("fails over within the timeout when its connection to one of those two nodes falls silent", () => {
+    const harness = Harness.connected({ nodes: 3 });
+    const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    third.mode = "refusing";
+    harness.disconnect(third);
+    first.mode = "silent";
+
+    const callId = harness.set("key");
+    harness.advance(600);
+
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+  });
+});

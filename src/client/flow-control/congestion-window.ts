@@ -8,19 +8,17 @@
 // delay tells how far to shrink it. The window shrinks at most once per round trip: attempts sent before the
 // last decrease say nothing about the new size.
 //
-// A delay below {@link LONG_DELAY_MS} never limits the window to less than {@link BATCHING_SIZE}. A node that
-// is short of CPU time is slow however few calls it gets, and smaller batches would only make each call cost
-// more.
+// Up to {@link BATCHING_SIZE}, only a mean delay near the timeout limits the window. A node that is short of
+// CPU time is slow however few calls it gets, and smaller batches would only make each call cost more. Single
+// replies say little there: the writes of a popular key wait for each other.
 
 /**
  * The initial window, in calls. It doubles with each round trip in which it is used and replies are prompt.
  */
 const START = 256;
-/** A window of this size carries 1,000 calls/s at a latency of 250 ms. */
-const BATCHING_SIZE = 256;
-/**
- * With a longer delay, attempts and heartbeats would time out, so the window may shrink to the size below.
- */
+/** A window of this size carries 2,500 calls/s at a latency of 400 ms. */
+const BATCHING_SIZE = 1_024;
+/** With a longer mean delay, calls would time out, so the window may shrink to the size below. */
 const LONG_DELAY_MS = 400;
 const LONG_DELAY_SIZE = 128;
 /** The smallest congestion window, in calls. */
@@ -86,20 +84,20 @@ export class CongestionWindow {
     }
     const excessMs = ms - this.baseMs;
     const nodeDelayMs = excessMs - ownMs;
-    const sizeMin = nodeDelayMs < LONG_DELAY_MS ? BATCHING_SIZE : LONG_DELAY_SIZE;
+    const meanDelayMs = this.#answerMs - this.baseMs - ownMs;
     // Lag in this process is not congestion: it never shrinks the window, but it does stop the growth.
-    // Nor does one quick read prove that there is room, while writes take long.
-    const hasRoom =
-      this.#answerMs - this.baseMs - ownMs <
-      (this.#size < LONG_DELAY_SIZE ? LONG_DELAY_MS : LONG_DELAY_MS / 2);
-    if ((excessMs < GROWTH_MS || this.#size < sizeMin) && hasRoom) this.#grow(inFlight, nowMs);
-    else if (nodeDelayMs > DELAY_MS) {
-      const factor = Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs));
-      const hasShrunk = this.#size > sizeMin;
-      this.#cut(sentMs, Math.max(sizeMin, this.#size * factor), nowMs);
-      // A long delay often passes within a second, so the window regains the batching size in one round trip.
-      if (hasShrunk) this.#threshold = Math.max(BATCHING_SIZE, this.#threshold);
-    }
+    if (meanDelayMs > LONG_DELAY_MS)
+      this.#slowDown(sentMs, LONG_DELAY_MS / meanDelayMs, LONG_DELAY_SIZE, nowMs);
+    else if (excessMs < GROWTH_MS || this.#size < BATCHING_SIZE) this.#grow(inFlight, nowMs);
+    else if (nodeDelayMs > DELAY_MS) this.#slowDown(sentMs, DELAY_MS / nodeDelayMs, BATCHING_SIZE, nowMs);
+  }
+
+  #slowDown(sentMs: number, share: number, sizeMin: number, nowMs: number): void {
+    if (this.#size <= sizeMin) return;
+    const factor = Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, share));
+    this.#cut(sentMs, Math.max(sizeMin, this.#size * factor), nowMs);
+    // A long delay often passes within a second, so the window regains its initial size in one round trip.
+    this.#threshold = Math.max(START, this.#threshold);
   }
 
   /** Shrinks the window after the node rejected a call as overloaded, or was too busy to answer it. */

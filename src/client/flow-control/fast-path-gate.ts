@@ -12,7 +12,8 @@ const BURST_MAX = 8;
 /** The pause doubles while the fast path keeps failing, because each new try costs some fallbacks. */
 const PAUSE_MS_MIN = 2_000;
 const PAUSE_MS_MAX = 32_000;
-const BUSY_QUEUEING_MS = 10;
+/** A node is busy if a call has recently taken this much longer than usual. */
+const BUSY_DELAY_MS = 40;
 
 /** Times are monotonic milliseconds. */
 export class FastPathGate {
@@ -24,9 +25,9 @@ export class FastPathGate {
   #isPaused = false;
 
   /** A pause ends only while no node is busy, because a conflict there takes long to settle. */
-  isOpen(nowMs: number, links: readonly { readonly queueingDelay: { readonly value: number } }[]): boolean {
+  isOpen(nowMs: number, links: readonly { readonly peakDelayMs: number }[]): boolean {
     if (this.#isPaused && nowMs >= this.#pausedMs + this.#pauseMs)
-      this.#isPaused = links.some(({ queueingDelay }) => queueingDelay.value >= BUSY_QUEUEING_MS);
+      this.#isPaused = links.some(({ peakDelayMs }) => peakDelayMs >= BUSY_DELAY_MS);
     return !this.#isPaused;
   }
 

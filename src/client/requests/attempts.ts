@@ -20,7 +20,7 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import { wantsExpiry } from "../../core/messages/values.ts";
 import { needsCurrent } from "../../core/replica/compute-write-effect.ts";
-import { PATIENCE_MS } from "../../core/shared/failover-timing.ts";
+import { CALL_TIMEOUT_MS, PATIENCE_MS } from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import {
@@ -33,6 +33,7 @@ import type { TopologyView } from "../connections/topology-view.ts";
 import type { CallRequest, ClientEffect, GetOptions, TroubleCounts } from "../state-machine-types.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
 import { FastPathWrite } from "./fast-path-write.ts";
+import { CONTENDED_ROUNDS } from "./overdue-attempts.ts";
 import { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 
@@ -140,12 +141,16 @@ export class Attempts {
     this.#waitFor(attempt, overdueMs, this.#hedgeAtMs(read, now.monoMs));
   }
 
-  /** A retried write needs up to three rounds of Paxos. If it expired between them, it would repeat all. */
+  /** A retried write needs several rounds of Paxos. If it expired between them, it would repeat all. */
   #attemptMsMin(call: Call, link: NodeLink, now: Now): number {
-    if (call.expiredAt === link) return PATIENCE_MS;
-    const needsPrepare = call.attemptCount > 0 && call.request.kind === "write" && !this.#isAsync(call);
-    if (!needsPrepare || isCommit(call.request)) return 0;
-    return Math.min(PATIENCE_MS, (call.deadlineMs - now.monoMs) / 2);
+    const { links } = this.#parts;
+    const hasExpired = call.expiredAt === link;
+    if (call.request.kind !== "write" || this.#isAsync(call) || isCommit(call.request))
+      return hasExpired ? PATIENCE_MS : 0;
+    if (links.areTwoLeft) return CALL_TIMEOUT_MS;
+    if (call.attemptCount === 0 && !hasExpired) return 0;
+    const calmMs = hasExpired ? PATIENCE_MS : Math.min(PATIENCE_MS, (call.deadlineMs - now.monoMs) / 2);
+    return Math.max(calmMs, Math.min(CALL_TIMEOUT_MS, CONTENDED_ROUNDS * links.commonPeakMs));
   }
 
   #isAsync({ request }: Call): boolean {

@@ -221,7 +221,13 @@ export class RetryPolicy {
       this.#arm(call, now.monoMs + WAKE_MS_MAX);
       return;
     }
-    const overdue = { link, sentMs, deadlineMs: call.deadlineMs, isNodeAtFault: isFaultOfNode(attempt) };
+    const overdue = {
+      link,
+      sentMs,
+      deadlineMs: call.deadlineMs,
+      isNodeAtFault: isFaultOfNode(attempt),
+      isCoordinatedWrite: call.request.kind === "write",
+    };
     const mayBeCommitting = isCommit(call.request) && now.monoMs < call.attemptEndsMs + COMMIT_MS;
     if (mayBeCommitting ? this.#maybeAbortCommit(now) : this.maybeGiveUp(overdue, now, out))
       this.#attempt(call, now, out);
@@ -238,7 +244,7 @@ export class RetryPolicy {
   /** Returns whether the attempt's call is to fail over, and has paid for that from the retry budget. */
   maybeGiveUp(overdue: OverdueAttempt, now: Now, out: ClientEffect[]): boolean {
     const { link, sentMs } = overdue;
-    if (judgeOverdue(overdue, this.#links.up, now.monoMs) === "wait") return false;
+    if (judgeOverdue(overdue, this.#links, now.monoMs) === "wait") return false;
     if (!link.isResponsive || link.isEjected(now.monoMs)) {
       for (const queued of link.queue.takeAll() as readonly Call[]) this.#attempt(queued, now, out);
     }
@@ -296,6 +302,7 @@ export class RetryPolicy {
       // The duration of a long poll says nothing about the node's latency.
       const isWaiting = message.kind === "claimed" || message.kind === "queued";
       if (call.target === "" && !isWaiting) link.answered(attempt.sentMs, now, this.#ownMs);
+      if (message.kind === "written") link.writtenSentMs = Math.max(link.writtenSentMs, attempt.sentMs);
       if (message.kind === "got") link.answerBytes.sample(message.value.length);
       const result = message.kind === "claimed" ? { ...message, address: link.address } : message;
       if (this.#parts.router.isFailover(call, link)) this.#parts.counts.failovers++;

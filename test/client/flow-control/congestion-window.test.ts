@@ -35,21 +35,39 @@ describe("Window", () => {
     expect([new CongestionWindow().size, quiet().size]).toEqual([256, 256]);
   });
 
-  test("grows only to 256 while answers are late", () => {
+  test("grows only to 1,024 while answers are late", () => {
     const window = new CongestionWindow();
     window.answered(0, 1, 2);
 
     rounds(window, 5, 60, 2);
 
+    expect(window.size).toBe(1_024);
+  });
+
+  test("keeps room for 1,024 calls when answers are late", () => {
+    const window = quiet();
+
+    rounds(window, 20, 400, rounds(window, 4, 3));
+
+    expect(window.size).toBe(1_024);
+  });
+
+  test("keeps its size when one answer in ten takes 700 ms", () => {
+    const window = quiet();
+
+    for (let call = 0; call < 1_000; call++) window.answered(call, 1, call + (call % 10 === 0 ? 700 : 50));
+
     expect(window.size).toBe(256);
   });
 
-  test("keeps room for 256 calls when answers are late", () => {
+  test("shrinks to 128 when all answers take 700 ms, and regains 256 in two prompt round trips", () => {
     const window = quiet();
 
-    rounds(window, 20, 400, rounds(window, 2, 3));
+    const nowMs = rounds(window, 5, 700);
+    expect(window.size).toBe(128);
+    rounds(window, 2, 3, nowMs);
 
-    expect(window.size).toBe(256);
+    expect(window.size).toBeGreaterThanOrEqual(256);
   });
 
   test("counts on its doubling for a queue, while answers come and none is a sign of too much", () => {
@@ -76,7 +94,7 @@ describe("Window", () => {
 
   test("shrinks when answers take 80 ms longer than the fastest, and grows slowly afterwards", () => {
     const window = quiet();
-    let nowMs = rounds(window, 3, 3);
+    let nowMs = rounds(window, 4, 3);
     const { size } = window;
 
     window.answered(nowMs, 900, nowMs + 82);
@@ -104,7 +122,7 @@ describe("Window", () => {
 
   test("does not take this process's own lateness for the node's", () => {
     const window = quiet();
-    rounds(window, 1, 3);
+    rounds(window, 3, 3);
     const { size } = window;
 
     window.answered(10, 900, 410, 350);

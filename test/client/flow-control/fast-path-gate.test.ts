@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { FastPathGate } from "../../../src/client/flow-control/fast-path-gate.ts";
 
-const nodeWith = (queueingMs: number) => [{ queueingDelay: { value: queueingMs } }];
+const nodeWith = (peakDelayMs: number) => [{ peakDelayMs }];
 
 describe("FastPathGate", () => {
   test.each([
