@@ -15,9 +15,10 @@
 //   7 transaction        a commit: one Paxos write for each key, and one        transactions/
 //                        for the decision                                       commit-coordinator.ts
 //
-// A write can change paths. An unconditional write that is not `async` moves to Paxos in two cases: its key
-// has other writes in flight here, or one replica holds a newer version and another may have stored the
-// write. Any write moves to Paxos when an undecided transaction locks its key. If a replica rejects a Paxos
+// A write can change paths. An unconditional write that is not `async` moves to Paxos if its key has other
+// writes in flight here, if a lost replica may have left one unfinished, or if one replica holds a newer
+// version and another may have stored the write.
+// Any write moves to Paxos when an undecided transaction locks its key. If a replica rejects a Paxos
 // write that skipped the prepare phase, the coordinator runs full Paxos.
 //
 // Any node accepts any key. A replica coordinates; any other node forwards the write, once, to a reachable

@@ -2,6 +2,7 @@
 // the paths that `write-router.ts` lists. Conditional writes of one key are serialized.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { stampOf } from "../cluster/hybrid-clock.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import { EXACT } from "../messages/capabilities.ts";
 import type { WriteRequest } from "../messages/requests.ts";
@@ -15,6 +16,7 @@ import { pinnedEditGrowth } from "../quota/pinned-collection-size.ts";
 import { pinnedGrowth } from "../quota/pinned-write-size.ts";
 import { needsCurrent } from "../replica/compute-write-effect.ts";
 import { missNeedsPaxos } from "../replica/restore-tombstones.ts";
+import { CALL_TIMEOUT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { isPrepared } from "../store/entry.ts";
 import { CommitCoordinator } from "../transactions/commit-coordinator.ts";
@@ -98,7 +100,7 @@ export class WriteRunner {
   /** Runs the write as a transaction, through Paxos, or without Paxos. */
   #dispatch(running: OwnWrite, now: Now): void {
     const { change, key, write, attempt } = running.request;
-    const usesPaxos = change.type === "edit" || this.#usesPaxos(running);
+    const usesPaxos = change.type === "edit" || this.#usesPaxos(running, now);
     this.#context.outbox.paths.writes[
       change.type === "commit" ? "transaction" : usesPaxos ? "paxos" : "plain"
     ]++;
@@ -140,7 +142,7 @@ export class WriteRunner {
    * Whether the write goes through Paxos (`write/paxos-proposer.ts`). Even an unconditional write does if it
    * is a retry that may already have been applied, or if it would disrupt in-flight Paxos writes of its key.
    */
-  #usesPaxos(running: OwnWrite): boolean {
+  #usesPaxos(running: OwnWrite, now: Now): boolean {
     const { change, key, write } = running.request;
     if (!this.#context.view.allSupport(EXACT)) return false;
     if (write === "async")
@@ -149,8 +151,22 @@ export class WriteRunner {
         this.needsTombstone(running.request, running.slot)
       );
     if (needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running)) return true;
+    if (this.#mayHideUnfinishedWrite(running, now)) return true;
     // The sets of a popular key share rounds, which carry only the last value.
     return this.#queues.hasBlindWrite(key) && this.#requestContext.copy.isActingPrimary(running.slot);
+  }
+
+  /**
+   * Whether a replica has just gone while someone else was writing the key. If a blind write replaced a
+   * version that one survivor alone holds, the outcome of its retry would be unknown. Paxos completes it.
+   */
+  #mayHideUnfinishedWrite({ slot, request }: OwnWrite, now: Now): boolean {
+    const { view, store, origin } = this.#context;
+    if (view.ring?.preferenceList(slot).every((member) => view.isUsable(member))) return false;
+    const held = store.head(slot, request.key);
+    return (
+      held !== undefined && held.origin !== origin && held.version > stampOf(now.wallMs - CALL_TIMEOUT_MS)
+    );
   }
 
   /** Whether an `async` write would skip a missing key that a late snapshot may add. */
