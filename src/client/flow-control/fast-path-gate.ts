@@ -4,6 +4,9 @@
 // The first replica would have ordered it at no extra cost. So once more than a small share of the sets fall
 // back, the client sends all of them to the first replica for a while. Avoiding only the contended keys is
 // not enough: skewed traffic has a long tail of them, and the busier the nodes, the longer it gets.
+//
+// On busy nodes, even the first conflicts of a popular key can outlast the timeout. There the client does not
+// wait for them: it takes its own repeated keys as the sign of skewed traffic.
 
 /** The fast path pays while it takes this many sets for each one that falls back. */
 const SETS_PER_FALLBACK = 200;
@@ -14,6 +17,10 @@ const PAUSE_MS_MIN = 2_000;
 const PAUSE_MS_MAX = 32_000;
 /** A node is busy if a call has recently taken this much longer than usual. */
 const BUSY_DELAY_MS = 40;
+/** Traffic is skewed if one in this many sets repeats the key of one of as many previous sets. */
+const RECENT_SETS = 16;
+const SKEWED_SCORE = 2 * RECENT_SETS;
+const SCORE_MAX = 8 * RECENT_SETS;
 
 /** Times are monotonic milliseconds. */
 export class FastPathGate {
@@ -23,12 +30,20 @@ export class FastPathGate {
   #pauseMs = 0;
   #pausedMs = Number.NEGATIVE_INFINITY;
   #isPaused = false;
+  readonly #recentKeys = new Array<string>(RECENT_SETS).fill("");
+  #nextIndex = 0;
+  /** Rises with each repeated key, and falls with each other set. A new client assumes skewed traffic. */
+  #skewScore = 2 * SKEWED_SCORE;
 
-  /** A pause ends only while no node is busy, because a conflict there takes long to settle. */
-  isOpen(nowMs: number, links: readonly { readonly peakDelayMs: number }[]): boolean {
-    if (this.#isPaused && nowMs >= this.#pausedMs + this.#pauseMs)
-      this.#isPaused = links.some(({ peakDelayMs }) => peakDelayMs >= BUSY_DELAY_MS);
-    return !this.#isPaused;
+  /** Records a set, and returns whether it may take the fast path. */
+  admit(key: string, nowMs: number, links: readonly { readonly peakDelayMs: number }[]): boolean {
+    const change = this.#recentKeys.includes(key) ? RECENT_SETS : -1;
+    this.#skewScore = Math.max(0, Math.min(SCORE_MAX, this.#skewScore + change));
+    this.#recentKeys[this.#nextIndex] = key;
+    this.#nextIndex = (this.#nextIndex + 1) % RECENT_SETS;
+    if (nowMs >= this.#pausedMs + this.#pauseMs) this.#isPaused = false;
+    if (this.#isPaused) return false;
+    return this.#skewScore <= SKEWED_SCORE || links.every(({ peakDelayMs }) => peakDelayMs < BUSY_DELAY_MS);
   }
 
   /** Ends a pause that began after `sinceMs`, because its cause has passed. */
