@@ -91,7 +91,7 @@ test("a retried set succeeds when its coordinator died after one survivor stored
 test("a retried set takes one prepare phase when that phase completes another write", () => {
   const trio = new Trio(hashes);
   const key = trio.keyOf("a");
-  trio.put("b", entry({ key, version: stampOf(trio.now.wallMs) }));
+  trio.put("b", entry({ key, version: stampOf(trio.now.wallMs - 10) }));
 
   trio.write(key, setTo("v"), { attempt: 2, begunAt: trio.now.monoMs });
 
