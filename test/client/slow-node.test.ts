@@ -242,15 +242,21 @@ describe("ClientCore with a write that waits for its key", () => {
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
   });
 
-  test("fails over within the timeout when its connection to one of those two nodes falls silent", () => {
+  test.each([
+    [600, "active"],
+    [200, "leaving"],
+  ] as const)("fails over within %i ms when one of those two nodes is %s and falls silent", (ms, state) => {
     const harness = Harness.connected({ nodes: 3 });
     const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
     third.mode = "refusing";
     harness.disconnect(third);
+    first.ringState = state;
+    harness.pushTopology(first);
+    harness.advance(5);
     first.mode = "silent";
 
     const callId = harness.set("key");
-    harness.advance(600);
+    harness.advance(ms);
 
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
   });

@@ -79,11 +79,6 @@ export class ConnectionPool {
     return this.#up.length === this.#links.size;
   }
 
-  /** Whether two of three nodes are left. Each needs the other for a quorum, so a failover gains little. */
-  get areTwoLeft(): boolean {
-    return this.#up.length === 2 && this.#links.size === 3;
-  }
-
   get(address: string): NodeLink | undefined {
     return this.#links.get(address);
   }

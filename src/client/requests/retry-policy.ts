@@ -244,7 +244,8 @@ export class RetryPolicy {
   /** Returns whether the attempt's call is to fail over, and has paid for that from the retry budget. */
   maybeGiveUp(overdue: OverdueAttempt, now: Now, out: ClientEffect[]): boolean {
     const { link, sentMs } = overdue;
-    if (judgeOverdue(overdue, this.#links, now.monoMs) === "wait") return false;
+    const cluster = { links: this.#links.up, areTwoLeft: this.#parts.router.areTwoLeft };
+    if (judgeOverdue(overdue, cluster, now.monoMs) === "wait") return false;
     if (!link.isResponsive || link.isEjected(now.monoMs)) {
       for (const queued of link.queue.takeAll() as readonly Call[]) this.#attempt(queued, now, out);
     }
