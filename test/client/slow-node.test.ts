@@ -243,21 +243,25 @@ describe("ClientCore with a write that waits for its key", () => {
   });
 
   test.each([
-    [600, "active"],
-    [200, "leaving"],
-  ] as const)("fails over within %i ms when one of those two nodes is %s and falls silent", (ms, state) => {
-    const harness = Harness.connected({ nodes: 3 });
-    const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
-    third.mode = "refusing";
-    harness.disconnect(third);
-    first.ringState = state;
-    harness.pushTopology(first);
-    harness.advance(5);
-    first.mode = "silent";
+    [600, "active", 1_000],
+    [200, "active", 300],
+    [200, "leaving", 1_000],
+  ] as const)(
+    "fails over within %i ms when one of those two nodes is %s and falls silent, with a timeout of %i",
+    (ms, state, timeoutMs) => {
+      const harness = Harness.connected({ nodes: 3 });
+      const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
+      third.mode = "refusing";
+      harness.disconnect(third);
+      first.ringState = state;
+      harness.pushTopology(first);
+      harness.advance(5);
+      first.mode = "silent";
 
-    const callId = harness.set("key");
-    harness.advance(ms);
+      const callId = harness.set("key", timeoutMs);
+      harness.advance(ms);
 
-    expect(harness.result(callId)).toMatchObject({ kind: "written" });
-  });
+      expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    },
+  );
 });

@@ -147,7 +147,8 @@ export class Attempts {
     const hasExpired = call.expiredAt === link;
     if (call.request.kind !== "write" || this.#isAsync(call) || isCommit(call.request))
       return hasExpired ? PATIENCE_MS : 0;
-    if (router.areTwoLeft) return CALL_TIMEOUT_MS;
+    // A shorter call would end before the client gives up a silent connection.
+    if (router.areTwoLeft && call.allowedMs > 2 * PATIENCE_MS) return CALL_TIMEOUT_MS;
     if (call.attemptCount === 0 && !hasExpired) return 0;
     const calmMs = hasExpired ? PATIENCE_MS : Math.min(PATIENCE_MS, (call.deadlineMs - now.monoMs) / 2);
     return Math.max(calmMs, Math.min(CALL_TIMEOUT_MS, CONTENDED_ROUNDS * links.commonPeakMs));
