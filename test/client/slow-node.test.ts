@@ -231,8 +231,7 @@ describe("ClientCore with a write that waits for its key", () => {
   test("gives it the whole timeout at one node when two of three nodes are left", () => {
     const harness = Harness.connected({ nodes: 3, seeds: ["h0:7400", "unused:7400"] });
     const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
-    third.mode = "refusing";
-    harness.disconnect(third);
+    harness.kill(third);
     first.answer = () => 800;
 
     const callId = harness.set("key");
@@ -251,8 +250,7 @@ describe("ClientCore with a write that waits for its key", () => {
     (ms, state, timeoutMs) => {
       const harness = Harness.connected({ nodes: 3 });
       const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
-      third.mode = "refusing";
-      harness.disconnect(third);
+      harness.kill(third);
       first.ringState = state;
       harness.pushTopology(first);
       harness.advance(5);
