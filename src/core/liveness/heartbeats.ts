@@ -207,9 +207,9 @@ export class Heartbeats {
     }
     // The peer's wall clock is at least this far ahead of this node's, and at most one round trip more.
     const leastMs = pong.wallMs - now.wallMs;
-    const known = peer.wallSkewMs;
-    if (tripMs <= TRIP_MS_MAX || known === undefined) peer.wallSkewMs = leastMs + tripMs / 2;
-    else peer.wallSkewMs = Math.min(Math.max(known, leastMs), leastMs + tripMs);
+    // A slow trip is mostly spent on one side, as when a starting node is busy. Its middle says nothing.
+    if (tripMs <= TRIP_MS_MAX) peer.wallSkewMs = leastMs + tripMs / 2;
+    else peer.wallSkewMs = Math.min(Math.max(peer.wallSkewMs ?? 0, leastMs), leastMs + tripMs);
   }
 
   /** Discards the clock offset of a member that restarted. */

@@ -181,6 +181,23 @@ describe("Heartbeats", () => {
     expect(heartbeats.clusterSkewMs()).toBe(800);
   });
 
+  test.each([
+    { aheadMs: 0, answeredMs: 1, skewMs: 0 },
+    { aheadMs: 0, answeredMs: 299, skewMs: 0 },
+    { aheadMs: 5_000, answeredMs: 299, skewMs: 4_999 },
+    { aheadMs: -5_000, answeredMs: 1, skewMs: -4_999 },
+  ])(
+    "skewsMs returns $skewMs if a peer $aheadMs ms ahead answers $answeredMs ms into a first trip of 300 ms",
+    ({ aheadMs, answeredMs, skewMs }) => {
+      const { heartbeats } = makeHeartbeats();
+      heartbeats.heard(B, at(300));
+
+      heartbeats.pong(B, pong(0, 2 * answeredMs, { wallMs: aheadMs }), at(300));
+
+      expect(heartbeats.skewsMs()).toEqual([skewMs]);
+    },
+  );
+
   test("track forgets the members that it is no longer given", () => {
     const { heartbeats } = makeHeartbeats([B, C]);
     heartbeats.heard(B, at(0));
