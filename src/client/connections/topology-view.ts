@@ -38,6 +38,7 @@ export class TopologyView {
   readonly #recent: KnownRing[] = [];
   #ring: Ring | undefined;
   #members: ReadonlyMap<MemberId, TopologyMember> = new Map();
+  #sortedMembers: readonly TopologyMember[] = [];
   #topology: Topology | undefined;
   /** The members that are not alive, as last reported by a node that can reach a majority. */
   #unhealthy: ReadonlySet<MemberId> = new Set();
@@ -57,7 +58,7 @@ export class TopologyView {
 
   /** All known members, sorted by ID. */
   get members(): readonly TopologyMember[] {
-    return [...this.#members.values()];
+    return this.#sortedMembers;
   }
 
   get defaultWrite(): WriteMode {
@@ -102,6 +103,7 @@ export class TopologyView {
     }
     const sorted = [...topology.members].sort((a, b) => compareIds(a.id, b.id));
     this.#members = new Map(sorted.map((member) => [member.id, member]));
+    this.#sortedMembers = [...this.#members.values()];
     this.#topology = topology;
     const known = this.#recent.find(({ ring }) => ring === this.#ring);
     if (known !== undefined) known.members = topology.members;
