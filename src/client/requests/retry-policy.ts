@@ -303,7 +303,7 @@ export class RetryPolicy {
       // The duration of a long poll says nothing about the node's latency.
       const isWaiting = message.kind === "claimed" || message.kind === "queued";
       if (call.target === "" && !isWaiting) link.answered(attempt.sentMs, now, this.#ownMs);
-      if (message.kind === "written") link.writtenSentMs = Math.max(link.writtenSentMs, attempt.sentMs);
+      if (message.kind === "written") link.writtenMs = now.monoMs;
       if (message.kind === "got") link.answerBytes.sample(message.value.length);
       const result = message.kind === "claimed" ? { ...message, address: link.address } : message;
       if (this.#parts.router.isFailover(call, link)) this.#parts.counts.failovers++;
