@@ -12,6 +12,7 @@ export type Mark =
   | "founder outlived a cluster"
   | "namesake at the same address"
   | "warm-up cancelled by a rejoin"
+  | "late write under an early ballot"
   | "unknown outcome given up";
 
 let listener: ((name: Mark) => void) | undefined;

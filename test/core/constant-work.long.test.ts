@@ -7,6 +7,8 @@ import { Fleet, type FleetWorkload } from "../sim/fleet.ts";
 
 const hashes = await loadHashes();
 const WORK_MAX = 1.5;
+/** A contended write that is in flight in a crash may fail (docs/guarantees.md, "Retried writes"). */
+const OUTCOME_LOST = "The write may have been applied: the replica that could confirm it is unavailable";
 
 /** `capacity` is about the calls a second that the simulated machine sustains once its code is warm. */
 function expectConstantWork({ capacity, ...workload }: FleetWorkload & { capacity: number }) {
@@ -25,7 +27,8 @@ function expectConstantWork({ capacity, ...workload }: FleetWorkload & { capacit
 
   for (const [name, { messagesPerCall }] of Object.entries({ busy, overloaded, failingOver, degraded }))
     expect.soft(messagesPerCall / calm.messagesPerCall, name).toBeLessThan(WORK_MAX);
-  expect([calm, failingOver, degraded].map(({ errors }) => errors.length)).toEqual([0, 0, 0]);
+  expect([...calm.errors, ...degraded.errors]).toEqual([]);
+  expect([[], [OUTCOME_LOST]]).toContainEqual(failingOver.errors);
   expect(overloaded.succeededPerSecond).toBeGreaterThan(0.8 * capacity);
 }
 
@@ -41,4 +44,21 @@ test(`sets of one very popular key ${CONDITIONS}`, { tags: "soak" }, () => {
 
 test(`gets with few sets ${CONDITIONS}`, { tags: "soak" }, () => {
   expectConstantWork({ capacity: 24_000, alpha: 1.23, mix: { get: 87, set: 13 } });
+});
+
+// A few writes would time out if a set conflicted on the fast path just then, or if the wait jumped from
+// zero, so that a node seemed frozen.
+test("deletes and increments of popular keys succeed when the wait for a core jumps from 6 to 75 ms", () => {
+  const fleet = new Fleet({ alpha: 1.3, mix: { get: 65, delete: 22, increment: 13 } }, { seed: 1, hashes });
+  fleet.waitForCores(6);
+  const errors = [...fleet.run({ callsPerSecond: 1_000, seconds: 8 }).errors];
+
+  for (let shortage = 0; shortage < 6; shortage++) {
+    fleet.waitForCores(75);
+    errors.push(...fleet.run({ callsPerSecond: 800, seconds: 1.2 }).errors);
+    fleet.waitForCores(6);
+    errors.push(...fleet.run({ callsPerSecond: 800, seconds: 2.5 }).errors);
+  }
+
+  expect(errors).toEqual([]);
 });

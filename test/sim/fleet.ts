@@ -4,7 +4,7 @@
 import type { Hashes } from "../../src/base/hashing/hash.ts";
 import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { Operation } from "./client-adapter.ts";
-import type { ClientProcess } from "./client-process.ts";
+import { ClientProcess } from "./client-process.ts";
 import { Processors } from "./processors.ts";
 import { prngFor } from "./randomness.ts";
 import { createDirectClient } from "./subjects.ts";
@@ -15,6 +15,9 @@ const KEYS = 20_000;
 const CORES = 2;
 /** Processors this slow reach their capacity at a rate that is quick to simulate. */
 const SLOWNESS = 2;
+
+/** A scheduler prefers processes that use less time, so clients wait only this share as long as nodes. */
+const CLIENT_WAIT_SHARE = 0.4;
 
 export interface FleetWorkload {
   /** The exponent of the keys' Zipf distribution; not 1. */
@@ -67,6 +70,12 @@ export class Fleet {
     }
     const messagesPerCall = (this.#processors.messagesTotal - before) / this.#succeeded;
     return { succeededPerSecond: this.#succeeded / seconds, messagesPerCall, errors: this.#errors };
+  }
+
+  /** Makes each turn of a node wait about `meanMs` for a core. */
+  waitForCores(meanMs: number): void {
+    this.#processors.runQueueMs = (process) =>
+      meanMs * (0.5 + this.#prng.float()) * (process instanceof ClientProcess ? CLIENT_WAIT_SHARE : 1);
   }
 
   #nextOperation(): Operation {

@@ -46,6 +46,8 @@ interface Account {
 export class Processors {
   /** The messages that all processes have received. */
   messagesTotal = 0;
+  /** How long a process waits for a core in each turn, because of programs outside the simulation. */
+  runQueueMs: (process: ChargedProcess) => number = () => 0;
   readonly #queue: EventQueue;
   readonly #cores: number;
   readonly #slowness: number;
@@ -90,7 +92,7 @@ export class Processors {
     process.pause();
     for (const { deliver } of arrivals) deliver();
     const slowdown = Math.max(1, this.#busy.add(process).size / this.#cores);
-    account.turnMs = charge(arrivals, account, this.#slowness) * slowdown;
+    account.turnMs = charge(arrivals, account, this.#slowness) * slowdown + this.runQueueMs(process);
     this.#queue.after(account.turnMs, () => {
       this.#busy.delete(process);
       if (process.epoch === account.epoch) process.resume();

@@ -11,6 +11,11 @@ export const REGRESSIONS: Readonly<
     seed: 6002,
     fault: "a node on probation was not told which keys are read, and evicted a hot one",
   },
+  "late write under an early ballot": {
+    scenario: "slow-rounds",
+    seed: 1,
+    fault: "writes expired behind one slow round of their key, and their retries came too late",
+  },
   "stop waits for a joining node": {
     scenario: "zombie",
     seed: 35022,

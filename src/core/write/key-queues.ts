@@ -15,7 +15,13 @@ import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
 import { memberCountOf } from "./collection-edits.ts";
-import { isPreparing, mayBeDone, PaxosProposer, type ProposedWrite } from "./paxos-proposer.ts";
+import {
+  type EarlyBallot,
+  isPreparing,
+  mayBeDone,
+  PaxosProposer,
+  type ProposedWrite,
+} from "./paxos-proposer.ts";
 
 /** A batch takes no further write once its edits name this many members, so that it is applied quickly. */
 const BATCH_MEMBERS_MAX = 16_384;
@@ -35,6 +41,8 @@ interface Queue {
   /** Batches to propose again, such as the halves of a rejected batch. They run before `waiting`. */
   readonly again: (readonly QueuedWrite[])[];
   isBusy: boolean;
+  /** Drawn when the first of the `waiting` writes arrived. */
+  earlyBallot: EarlyBallot | undefined;
 }
 
 export interface KeyQueuesPorts {
@@ -72,7 +80,8 @@ export class KeyQueues {
   /** Queues the write. It starts no earlier than the next {@link flush}. */
   add(key: string, write: QueuedWrite | SoloWrite): void {
     const queue = this.#queues.get(key);
-    if (queue === undefined) this.#queues.set(key, { waiting: [write], again: [], isBusy: false });
+    if (queue === undefined)
+      this.#queues.set(key, { waiting: [write], again: [], isBusy: false, earlyBallot: undefined });
     else queue.waiting.push(write);
     this.#due.push(key);
   }
@@ -157,7 +166,12 @@ export class KeyQueues {
 
   #startNext(key: string, now: Now): void {
     const queue = this.#queues.get(key);
-    if (queue === undefined || queue.isBusy || this.#blindWriteCounts.has(key)) return;
+    if (queue === undefined) return;
+    if (queue.isBusy || this.#blindWriteCounts.has(key)) {
+      if (queue.waiting.length > 0)
+        queue.earlyBallot ??= { version: this.#context.clock.next(now.wallMs), drawn: now };
+      return;
+    }
     if (this.#reservations.size > 0 && this.#isReserved(key, queue)) return;
     const next = queue.again.shift() ?? this.#takeNext(queue);
     if (next === undefined) {
@@ -169,8 +183,10 @@ export class KeyQueues {
       queue.isBusy = false;
       this.#due.push(key);
     };
+    const { earlyBallot } = queue;
+    queue.earlyBallot = undefined;
     if (typeof next === "function") next(done, now);
-    else this.#propose(next, queue, done).start(now);
+    else this.#propose(next, queue, done).start(now, { earlyBallot });
   }
 
   #propose(changes: readonly QueuedWrite[], queue: Queue, done: () => void): PaxosProposer {

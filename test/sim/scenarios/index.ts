@@ -29,6 +29,7 @@ import { RECOVERY_SCENARIOS } from "./recovery.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
+import { slowRemovals, slowRounds } from "./slow-rounds.ts";
 import {
   calmSettings,
   changes,
@@ -68,6 +69,8 @@ export const SCENARIOS: readonly Scenario[] = [
   overlap,
   heldLocks,
   hotKeys,
+  slowRounds,
+  slowRemovals,
   lateRetries,
   rollingCrash,
   fullRestart,

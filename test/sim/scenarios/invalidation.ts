@@ -15,7 +15,7 @@ import type { World } from "../world.ts";
 const SETTLE_MS_MAX = 120_000;
 const ROWS = 60;
 /** The checkers of other callers would take a cleared key for a lost one. */
-const UNDISTURBED = { isFull: false, hasNearReaders: false, hasDefaultReaders: false } as const;
+export const UNDISTURBED = { isFull: false, hasNearReaders: false, hasDefaultReaders: false } as const;
 
 const idsOf = (world: World): string[] => world.running.map(({ id }) => id);
 
@@ -225,7 +225,7 @@ export const INVALIDATION_SCENARIOS: readonly Scenario[] = [
 ];
 
 /** @param restMs Long enough for the last calls to settle, and for every fault to end. */
-function checkRemovals(world: World, callers: Removers, restMs: number): void {
+export function checkRemovals(world: World, callers: Removers, restMs: number): void {
   callers.stop();
   world.run(restMs);
   finish(world);
