@@ -248,3 +248,25 @@ test("a retry succeeds after its own write-back when two replicas are new and a 
 
   expect(trio.reply(id)).toMatchObject({ outcome: 2 });
 });
+
+test("async increment is not applied again when its read returns a write that followed its retry", () => {
+  const trio = new Trio(hashes);
+  const key = trio.keyOf("a");
+  trio.isBehind = true;
+  trio.held.add("b").add("c");
+  const id = trio.write(key, INCREMENT, { ...FIRST, write: "async" });
+  const retried = { version: version(999), attempt: 2, number: 1, wasInSync: true };
+  for (const member of ["b", "c"]) {
+    trio.node(member).operations.record(7, 900, retried);
+    trio.put(
+      member,
+      counter(key, { value: new TextEncoder().encode("2"), origin: 2, opClient: 7, opSeq: 901 }),
+    );
+  }
+
+  for (const member of ["b", "c"]) trio.release(member);
+  trio.run(500);
+
+  expect(trio.reply(id)).toMatchObject({ outcome: 1 });
+  expect(texts(trio, key)).not.toContain("3");
+});

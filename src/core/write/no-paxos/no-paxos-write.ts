@@ -53,6 +53,7 @@ export class NoPaxosWrite {
   readonly #deadlineMs: number;
   /** The ID of the ring when this write began, or when it last asked the replicas about earlier attempts. */
   #askedRingId: RingId | undefined;
+  #hasAsked = false;
   /** Whether this write may already be stored on a replica that has not answered. */
   #mayBeLeft = false;
   /** The key's entry from which the write's new value was last computed. */
@@ -137,12 +138,19 @@ export class NoPaxosWrite {
       contested();
     } else if (result.entry !== undefined && isWrittenBy(result.entry, this.#request)) {
       this.#haveReadOwn(result.entry, now);
-    } else if (this.#askedRingId !== this.#context.view.ring?.id) {
-      // The ring has changed, and a retry of this write may have run on other replicas. Check for one again.
+    } else if (this.#askedRingId !== this.#context.view.ring?.id || this.#hasClientMovedOn(result.entry)) {
+      // A retry of this write may have run on other replicas meanwhile.
       this.#ask(now);
     } else {
       this.#decide(result.entry, now);
     }
+  }
+
+  /** Whether `entry` is a later write of the same client, through another node. Asking once is enough. */
+  #hasClientMovedOn(entry: Entry | undefined): boolean {
+    const { opClient, opSeq } = this.#request;
+    if (this.#hasAsked || entry?.opClient !== opClient) return false;
+    return entry.opSeq > opSeq && entry.origin !== this.#context.origin;
   }
 
   /**
@@ -189,6 +197,7 @@ export class NoPaxosWrite {
     }
     const { ring } = this.#context.view;
     this.#askedRingId = ring?.id;
+    this.#hasAsked = true;
     this.#observe(result.answers, now);
     const facts = {
       request: this.#request,
