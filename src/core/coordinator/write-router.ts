@@ -34,7 +34,6 @@
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
-import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Change } from "../messages/values.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
@@ -43,8 +42,8 @@ import { OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts"
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { needsCurrent } from "../replica/compute-write-effect.ts";
 import { isFromLoader } from "../shared/entry-metadata.ts";
-import { ACTIVE_WRITER_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
+import { activeWriterOf } from "../write/active-writer.ts";
 import type { OwnerHandover } from "./owner-handover.ts";
 import type { WriteResponder } from "./write-responder.ts";
 import type { WriteRunner } from "./write-runner.ts";
@@ -129,7 +128,7 @@ export class WriteRouter {
     if (isLocalCommit(request)) return view.self;
     const list = view.ring?.preferenceList(slot) ?? [];
     const isReplica = list.includes(view.self);
-    const writer = isReplica && !isForwarded ? this.#activeWriter(request, slot, now) : undefined;
+    const writer = isForwarded ? undefined : activeWriterOf(this.#context, request, slot, now);
     if (writer !== undefined) return writer;
     if (isReplica && (isForwarded || request.attempt > 1 || request.isDecidedHere)) return view.self;
     if (isForwarded) return undefined;
@@ -142,21 +141,6 @@ export class WriteRouter {
     if (!needsCurrent(request.change) && request.write !== "async" && list.every(isAble)) return view.self;
     // The acting primary: the first reachable replica in the preference list.
     return list.find(isAble);
-  }
-
-  /**
-   * Returns the replica that has just coordinated a write of the key, if it precedes this node in the
-   * preference list. That replica should coordinate this write too, because two coordinators would conflict.
-   */
-  #activeWriter({ key, write }: WriteRequest, slot: Slot, now: Now): MemberId | undefined {
-    const { view, store, originOf } = this.#context;
-    const list = view.ring?.preferenceList(slot) ?? [];
-    if (write === "async" || list[0] === view.self) return undefined;
-    const held = store.head(slot, key);
-    if (held === undefined || Math.abs(now.wallMs - wallMsOf(held.version)) > ACTIVE_WRITER_MS)
-      return undefined;
-    const earlier = list.slice(0, list.indexOf(view.self));
-    return earlier.find((member) => originOf(member) === held.origin && view.isUsable(member));
   }
 
   /**

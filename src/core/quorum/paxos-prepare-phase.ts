@@ -80,6 +80,8 @@ export interface PreparePlan {
    * applied, the prepare phase fails without waiting for more replicas.
    */
   readonly hasWaiters?: () => boolean;
+  /** Whether to give up in favour of another proposer. Asked before each try and each backoff. */
+  readonly mustYield?: (now: Now) => boolean;
   /** Versions left on replicas by abandoned write attempts. The newest valid entry is written over them. */
   readonly dead?: DeadVersions;
   /**
@@ -181,6 +183,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
 
   /** Sends the Paxos prepare request. `wantsAll`: wait for all replicas, as a majority was inconclusive. */
   #promise(now: Now, wantsAll: boolean): void {
+    if (this.#maybeYield(now)) return;
     const { clock, origin } = this.#context;
     const { key, slot, deadlineMs, asked, unasked = [] } = this.#plan;
     this.#tries++;
@@ -401,7 +404,14 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     }
   }
 
+  #maybeYield(now: Now): boolean {
+    if (this.#plan.mustYield?.(now) !== true) return false;
+    this.#finish({ status: "noQuorum" }, now);
+    return true;
+  }
+
   #backOff(roundMs: number, now: Now): void {
+    if (this.#maybeYield(now)) return;
     const longestMs = (PAUSE_MS + roundMs) * Math.min(this.#tries, PAUSE_TRIES_MAX);
     const share = mix32(this.#context.origin ^ this.#newest) / 0x1_0000_0000;
     this.#context.register(this);

@@ -26,6 +26,7 @@ export const REASONS = Object.freeze({
   notAcknowledged: "Not enough replicas acknowledged the write in time",
   takenOver: "This attempt of the write was cancelled because the client has retried it",
   mayBeHeld: "Most nodes failed and the lock may still be held: try again after one lease duration",
+  yielded: "Another replica is coordinating the writes of this key",
   callerGone: "The write's deadline expired before it could be applied",
 });
 

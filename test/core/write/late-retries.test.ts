@@ -270,3 +270,24 @@ test("async increment is not applied again when its read returns a write that fo
   expect(trio.reply(id)).toMatchObject({ outcome: 1 });
   expect(texts(trio, key)).not.toContain("3");
 });
+
+test.each([
+  ["goes back to its client", "first", "b", { code: "ERR_TIMEOUT", applied: "no", elsewhere: true }],
+  ["is applied", "third", "c", { outcome: 2 }],
+])(
+  "a retried increment at the second replica %s when the %s outbids it",
+  (_result, _place, writer, reply) => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("b", "a", "c");
+    trio.held.add("b").add("c");
+    const id = trio.write(key, INCREMENT, RETRY);
+    trio.run(5);
+    const written = counter(key, { version: stampOf(trio.now.wallMs), origin: writer.charCodeAt(0) });
+    for (const member of ALL) trio.put(member, written);
+
+    for (const member of ["b", "c"]) trio.release(member);
+    trio.run(50);
+
+    expect(trio.reply(id)).toMatchObject(reply);
+  },
+);
