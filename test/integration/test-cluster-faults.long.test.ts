@@ -1,11 +1,12 @@
 // Partitions, one-sided isolations and the Redis port of `ringhold/testing`, with real nodes and ioredis.
+// No other cluster may run beside these: the Redis port's timeout is fixed, and five starved nodes exceed it.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis6";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startCluster } from "../../src/testing/index.ts";
 
-/** Other test files load the machine. */
+/** Simulations may load the machine. */
 const CLIENT = { timeout: 5_000 };
 
 function redisAt(url: string | undefined, password = ""): Redis {
