@@ -113,7 +113,7 @@ export type PrepareResult =
       /** Whether an outcome "cannotTell" will stay so, because the missing records died with a process. */
       readonly isWitnessLost: boolean;
     }
-  | { readonly status: "noQuorum" };
+  | { readonly status: "noQuorum" | "yielded" };
 
 export type PrepareSuccess = Extract<PrepareResult, { status: "ok" }>;
 type Found = Pick<PrepareSuccess, "entry" | "operations" | "retryOutcomes">;
@@ -406,7 +406,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
 
   #maybeYield(now: Now): boolean {
     if (this.#plan.mustYield?.(now) !== true) return false;
-    this.#finish({ status: "noQuorum" }, now);
+    this.#finish({ status: "yielded" }, now);
     return true;
   }
 

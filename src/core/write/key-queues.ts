@@ -41,7 +41,7 @@ interface Queue {
   /** Batches to propose again, such as the halves of a rejected batch. They run before `waiting`. */
   readonly again: (readonly QueuedWrite[])[];
   isBusy: boolean;
-  /** Drawn when the first of the `waiting` writes arrived. */
+  /** Drawn when the first write arrived during the running batch. */
   earlyBallot: EarlyBallot | undefined;
 }
 
