@@ -101,7 +101,7 @@ export class Harness {
         seeds: options.seeds ?? ["h0:7400"],
         clientId: 77,
         // Disable writes that go directly to all replicas, because most tests observe one node at a time.
-        timing: { directBytesMax: 0, ...options.timing },
+        timing: { directBytesMax: 0, warmUpSets: 0, ...options.timing },
       },
       { hashes, prng: new Prng(options.seed ?? 1) },
       this.#now(),

@@ -100,7 +100,8 @@ function clientsFor(settings: Settings): ClientFactory {
         return super.step({ ...input, get: { ...input.get, read: readOf(input.get.read) } }, now);
       }
     }
-    const hasFastPath = prngFor(spec.seed, `way of ${spec.name}`).chance(0.75);
-    return createClientWith(hasFastPath ? {} : { directBytesMax: 0 }, Core)(spec);
+    const chance = prngFor(spec.seed, `way of ${spec.name}`);
+    const timing = chance.chance(0.75) ? { warmUpSets: chance.pick([0, 16])! } : { directBytesMax: 0 };
+    return createClientWith(timing, Core)(spec);
   };
 }

@@ -55,6 +55,7 @@ interface Walking {
 
 export const createCoreNode: NodeFactory = (options, ports, now) => new NodeCore(options, ports, now);
 
+/** Scenarios are too short for the usual warm-up, which would keep them off the fast path. */
 export const createClientWith =
   (timing: Partial<ClientTiming>, Core = ClientCore): ClientFactory =>
   ({ seed, name, seeds, hashes, now, pins }) => {
@@ -63,7 +64,7 @@ export const createClientWith =
     // Each client ranks the nodes by a different pseudo-random distance.
     const distanceOf: DistanceOf = ({ id }) => hashes.hash32(id, clientId >>> 0) % 4;
     return new CoreClient(
-      new Core({ seeds, clientId, timing }, { hashes, prng, distanceOf }, now),
+      new Core({ seeds, clientId, timing: { warmUpSets: 0, ...timing } }, { hashes, prng, distanceOf }, now),
       hashes,
       pins,
     );

@@ -7,6 +7,14 @@
 //
 // On busy nodes, even the first conflicts of a popular key can outlast the timeout. There the client does not
 // wait for them: it takes its own repeated keys as the sign of skewed traffic.
+//
+// When a replica fails, all sets go through coordinators at once. If V8 first had to optimize that code, the
+// survivors would fall behind by more than the timeout. So concurrent traffic begins on that path, which also
+// keeps conflicts out of a cold start. Calls made one at a time cannot pile up, and need no such warm-up.
+
+import type { NodeLink } from "../connections/node-link.ts";
+
+type Replica = Pick<NodeLink, "peakDelayMs" | "inFlight" | "warmUpSets">;
 
 /** The fast path pays while it takes this many sets for each one that falls back. */
 const SETS_PER_FALLBACK = 200;
@@ -20,6 +28,9 @@ const BUSY_DELAY_MS = 40;
 /** Traffic is skewed if one in this many sets repeats the key of one of as many previous sets. */
 const RECENT_SETS = 16;
 const SKEWED_SCORE = 2 * RECENT_SETS;
+/** Traffic is concurrent if one in five sets overlaps other calls. A burst of 16 is not enough. */
+const OVERLAP_SCORE = 4;
+const CONCURRENT_SCORE = 16 * OVERLAP_SCORE;
 const SCORE_MAX = 8 * RECENT_SETS;
 
 /** Times are monotonic milliseconds. */
@@ -34,16 +45,28 @@ export class FastPathGate {
   #nextIndex = 0;
   /** Rises with each repeated key, and falls with each other set. A new client assumes skewed traffic. */
   #skewScore = 2 * SKEWED_SCORE;
+  /** Rises with each set that finds other calls in flight, and falls with each other set. */
+  #concurrencyScore = 0;
 
   /** Records a set, and returns whether it may take the fast path. */
-  admit(key: string, nowMs: number, links: readonly { readonly peakDelayMs: number }[]): boolean {
+  admit(key: string, nowMs: number, links: readonly Replica[]): boolean {
     const change = this.#recentKeys.includes(key) ? RECENT_SETS : -1;
-    this.#skewScore = Math.max(0, Math.min(SCORE_MAX, this.#skewScore + change));
+    this.#skewScore = clampScore(this.#skewScore + change);
     this.#recentKeys[this.#nextIndex] = key;
     this.#nextIndex = (this.#nextIndex + 1) % RECENT_SETS;
     if (nowMs >= this.#pausedMs + this.#pauseMs) this.#isPaused = false;
-    if (this.#isPaused) return false;
+    if (this.#maybeWarmUp(links) || this.#isPaused) return false;
     return this.#skewScore <= SKEWED_SCORE || links.every(({ peakDelayMs }) => peakDelayMs < BUSY_DELAY_MS);
+  }
+
+  #maybeWarmUp(links: readonly Replica[]): boolean {
+    const first = links[0]!; // a key has replicas
+    if (first.warmUpSets === 0) return false;
+    const change = links.some(({ inFlight }) => inFlight > 0) ? OVERLAP_SCORE : -1;
+    this.#concurrencyScore = clampScore(this.#concurrencyScore + change);
+    if (this.#concurrencyScore <= CONCURRENT_SCORE) return false;
+    first.warmUpSets--;
+    return true;
   }
 
   /** Ends a pause that began after `sinceMs`, because its cause has passed. */
@@ -66,4 +89,8 @@ export class FastPathGate {
     this.#isPaused = true;
     this.#credit = 0;
   }
+}
+
+function clampScore(score: number): number {
+  return Math.max(0, Math.min(SCORE_MAX, score));
 }

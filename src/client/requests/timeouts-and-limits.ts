@@ -25,6 +25,8 @@ export interface ClientTiming {
   readonly linkBytesMax: number;
   /** The largest value that the client sends straight to all replicas (fast-path-writes.ts); 0 for never. */
   readonly directBytesMax: number;
+  /** How many concurrent sets a new connection's node coordinates first (fast-path-gate.ts). */
+  readonly warmUpSets: number;
 }
 
 export const CLIENT_TIMING: ClientTiming = Object.freeze({
@@ -40,4 +42,6 @@ export const CLIENT_TIMING: ClientTiming = Object.freeze({
   // Half of the send buffer limit in wire/limits.ts. A connection that exceeds that limit is closed.
   linkBytesMax: 4 * 1024 * 1024,
   directBytesMax: 65_536,
+  // V8 optimizes most of the write path within this many calls.
+  warmUpSets: 2_048,
 });

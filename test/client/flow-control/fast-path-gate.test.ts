@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { FastPathGate } from "../../../src/client/flow-control/fast-path-gate.ts";
 
-const nodeWith = (peakDelayMs: number) => [{ peakDelayMs }];
+const nodeWith = (peakDelayMs: number) => [{ peakDelayMs, inFlight: 0, warmUpSets: 0 }];
 
 describe("FastPathGate", () => {
   test.each([

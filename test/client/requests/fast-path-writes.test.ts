@@ -30,6 +30,43 @@ function keyWithFirst(harness: Harness, node: ScriptedNode): string {
   for (let index = 0; ; index++) if (harness.replicasOf(`key${index}`)[0] === node) return `key${index}`;
 }
 
+describe("ClientCore on new connections", () => {
+  const WARM_UP = { nodes: 3, timing: { warmUpSets: 20 } };
+
+  /** Makes 300 sets, and returns how many of them each node coordinated. */
+  function coordinatedOf(harness: Harness, { atOnce }: { atOnce: number }): number[] {
+    for (const node of harness.nodes) node.requests.length = 0;
+    for (let count = 1; count <= 300; count++) {
+      harness.set(`key${count}`);
+      if (count % atOnce === 0) harness.advance(20);
+    }
+    return harness.nodes.map((node) => requestsTo(node, "write").length);
+  }
+
+  test("set goes through each coordinator until it is warmed up, when calls overlap", () => {
+    const harness = connected(WARM_UP);
+
+    expect(coordinatedOf(harness, { atOnce: 10 })).toEqual([20, 20, 20]);
+    expect(coordinatedOf(harness, { atOnce: 10 })).toEqual([0, 0, 0]);
+  });
+
+  test("set takes the fast path at once when calls do not overlap", () => {
+    expect(coordinatedOf(connected(WARM_UP), { atOnce: 1 })).toEqual([0, 0, 0]);
+  });
+
+  test("set warms up a node again after its restart", () => {
+    const harness = connected(WARM_UP);
+    coordinatedOf(harness, { atOnce: 10 });
+
+    harness.kill(harness.nodes[1]!);
+    harness.advance(100);
+    harness.nodes[1]!.mode = "up";
+    harness.advance(2_000);
+
+    expect(coordinatedOf(harness, { atOnce: 10 })).toEqual([0, 20, 0]);
+  });
+});
+
 describe("ClientCore with sets of its own", () => {
   test.each([
     [65_536, 0],
