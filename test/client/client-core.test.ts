@@ -1051,7 +1051,7 @@ describe("ClientCore under load", () => {
       expect(harness.settled.get(hurried)?.atMs).toBe(harness.nowMs);
     });
 
-    test("refuses a queued get without sending it when its answer would come too late", () => {
+    test("refuses a queued get without sending it when it is late and a later one waits", () => {
       const harness = Harness.connected({ nodes: 1, replicas: 1 });
       const asked = new Set<string>();
       harness.nodes[0]!.answer = (request) => {
@@ -1060,11 +1060,26 @@ describe("ClientCore under load", () => {
       };
 
       const calls = Array.from({ length: 20_000 }, (_, index) => harness.get(`key ${index}`));
-      harness.advance(990);
+      harness.advance(500);
+      harness.get("later", 5_000);
+      harness.advance(490);
 
       const unsent = calls.filter((_, index) => !asked.has(`key ${index}`));
       expect(unsent.length).toBeGreaterThan(0);
       expect(harness.error(unsent[0]!)).toMatchObject({ code: "ERR_OVERLOADED" });
+    });
+
+    test("answers all gets of one burst when the last ones are sent just in time", () => {
+      const harness = Harness.connected({ nodes: 1, replicas: 1 });
+      // The client learns that replies are small.
+      for (let index = 0; index < 100; index++) harness.get(`warm ${index}`);
+      harness.advance(100);
+      harness.nodes[0]!.answer = () => 300;
+
+      const calls = Array.from({ length: 1_200 }, (_, index) => harness.get(`key ${index}`));
+      harness.advance(990);
+
+      for (const call of calls) expect(harness.result(call)).toMatchObject({ kind: "got" });
     });
 
     test("says beforehand what it would refuse, and refuses no call of a bulk call", () => {

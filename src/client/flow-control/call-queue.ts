@@ -33,6 +33,10 @@ export class CallQueue {
     return this.#fresh.first;
   }
 
+  get newest(): QueuedCall | undefined {
+    return this.#fresh.last;
+  }
+
   add(call: QueuedCall): void {
     (call.attemptCount > 0 ? this.#repeated : this.#fresh).add(call);
   }
@@ -55,16 +59,16 @@ export class CallQueue {
 /** An intrusive doubly linked list. A call is in at most one, which its `queueList` points to. */
 export class List {
   first: QueuedCall | undefined;
-  #last: QueuedCall | undefined;
+  last: QueuedCall | undefined;
   size = 0;
 
   add(call: QueuedCall): void {
     if (call.queueList !== undefined) return;
     call.queueList = this;
-    call.queueBefore = this.#last;
-    if (this.#last === undefined) this.first = call;
-    else this.#last.queueAfter = call;
-    this.#last = call;
+    call.queueBefore = this.last;
+    if (this.last === undefined) this.first = call;
+    else this.last.queueAfter = call;
+    this.last = call;
     this.size++;
   }
 
@@ -72,7 +76,7 @@ export class List {
     const { queueBefore: before, queueAfter: after } = call;
     if (before === undefined) this.first = after;
     else before.queueAfter = after;
-    if (after === undefined) this.#last = before;
+    if (after === undefined) this.last = before;
     else after.queueBefore = before;
     call.queueList = undefined;
     call.queueBefore = undefined;

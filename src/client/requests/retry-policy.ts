@@ -85,11 +85,15 @@ export class RetryPolicy {
     else this.#attempt(call, now, out);
   }
 
-  /** Fails a call that leaves its queue too late for an answer, so that the node spends no work on it. */
+  /**
+   * Fails a call that leaves its queue too late for a likely answer, if a later call can use its place. The
+   * calls of one burst are equally late, so all are sent.
+   */
   maybeShed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): boolean {
     if (link.inFlight + link.queue.size < BACKLOG_CALLS_MIN) return false;
     const neededMs = Math.min(2 * link.meanLatency.ms, call.allowedMs / 2);
     if (call.neverShed || call.isUnanswered || now.monoMs + neededMs < call.deadlineMs) return false;
+    if ((link.queue.newest ?? call).queuedAfter === call.queuedAfter) return false;
     this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);
     return true;
   }
