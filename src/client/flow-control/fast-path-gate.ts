@@ -11,10 +11,11 @@
 // When a replica fails, all sets go through coordinators at once. If V8 first had to optimize that code, the
 // survivors would fall behind by more than the timeout. So concurrent traffic begins on that path, which also
 // keeps conflicts out of a cold start. Calls made one at a time cannot pile up, and need no such warm-up.
+// A burst has no time for it, and so does not start it.
 
 import type { NodeLink } from "../connections/node-link.ts";
 
-type Replica = Pick<NodeLink, "peakDelayMs" | "inFlight" | "warmUpSets">;
+type Replica = Pick<NodeLink, "peakDelayMs" | "inFlight" | "queue" | "lastHeardMs" | "warmUpSets">;
 
 /** The fast path pays while it takes this many sets for each one that falls back. */
 const SETS_PER_FALLBACK = 200;
@@ -28,9 +29,12 @@ const BUSY_DELAY_MS = 40;
 /** Traffic is skewed if one in this many sets repeats the key of one of as many previous sets. */
 const RECENT_SETS = 16;
 const SKEWED_SCORE = 2 * RECENT_SETS;
-/** Traffic is concurrent if one in five sets overlaps other calls. A burst of 16 is not enough. */
-const OVERLAP_SCORE = 4;
-const CONCURRENT_SCORE = 16 * OVERLAP_SCORE;
+/**
+ * Traffic is concurrent if one in this many sets overlaps other calls; a burst counts as one set. The bar is
+ * low because clients on different paths conflict more.
+ */
+const OVERLAP_SCORE = 16;
+const CONCURRENT_SCORE = 3 * OVERLAP_SCORE;
 const SCORE_MAX = 8 * RECENT_SETS;
 
 /** Times are monotonic milliseconds. */
@@ -47,6 +51,7 @@ export class FastPathGate {
   #skewScore = 2 * SKEWED_SCORE;
   /** Rises with each set that finds other calls in flight, and falls with each other set. */
   #concurrencyScore = 0;
+  #lastSetMs = Number.NEGATIVE_INFINITY;
 
   /** Records a set, and returns whether it may take the fast path. */
   admit(key: string, nowMs: number, links: readonly Replica[]): boolean {
@@ -55,14 +60,17 @@ export class FastPathGate {
     this.#recentKeys[this.#nextIndex] = key;
     this.#nextIndex = (this.#nextIndex + 1) % RECENT_SETS;
     if (nowMs >= this.#pausedMs + this.#pauseMs) this.#isPaused = false;
-    if (this.#maybeWarmUp(links) || this.#isPaused) return false;
+    if (this.#maybeWarmUp(links, nowMs) || this.#isPaused) return false;
     return this.#skewScore <= SKEWED_SCORE || links.every(({ peakDelayMs }) => peakDelayMs < BUSY_DELAY_MS);
   }
 
-  #maybeWarmUp(links: readonly Replica[]): boolean {
+  #maybeWarmUp(links: readonly Replica[], nowMs: number): boolean {
     const first = links[0]!; // a key has replicas
     if (first.warmUpSets === 0) return false;
-    const change = links.some(({ inFlight }) => inFlight > 0) ? OVERLAP_SCORE : -1;
+    const isInBurst = first.queue.size > 0 || first.lastHeardMs <= this.#lastSetMs;
+    const overlap = isInBurst ? 0 : OVERLAP_SCORE;
+    this.#lastSetMs = nowMs;
+    const change = links.some(({ inFlight }) => inFlight > 0) ? overlap : -1;
     this.#concurrencyScore = clampScore(this.#concurrencyScore + change);
     if (this.#concurrencyScore <= CONCURRENT_SCORE) return false;
     first.warmUpSets--;

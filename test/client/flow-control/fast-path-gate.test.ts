@@ -1,7 +1,10 @@
 import { describe, expect, test } from "vitest";
+import { CallQueue } from "../../../src/client/flow-control/call-queue.ts";
 import { FastPathGate } from "../../../src/client/flow-control/fast-path-gate.ts";
 
-const nodeWith = (peakDelayMs: number) => [{ peakDelayMs, inFlight: 0, warmUpSets: 0 }];
+const nodeWith = (peakDelayMs: number) => [
+  { peakDelayMs, inFlight: 0, lastHeardMs: 0, queue: new CallQueue(), warmUpSets: 0 },
+];
 
 describe("FastPathGate", () => {
   test.each([

@@ -33,37 +33,41 @@ function keyWithFirst(harness: Harness, node: ScriptedNode): string {
 describe("ClientCore on new connections", () => {
   const WARM_UP = { nodes: 3, timing: { warmUpSets: 20 } };
 
-  /** Makes 300 sets, and returns how many of them each node coordinated. */
-  function coordinatedOf(harness: Harness, { atOnce }: { atOnce: number }): number[] {
+  /** Makes 900 sets, and returns how many of them each node coordinated. */
+  function coordinatedOf(harness: Harness, { gapMs }: { gapMs: number }): number[] {
     for (const node of harness.nodes) node.requests.length = 0;
-    for (let count = 1; count <= 300; count++) {
+    for (let count = 1; count <= 900; count++) {
       harness.set(`key${count}`);
-      if (count % atOnce === 0) harness.advance(20);
+      harness.advance(gapMs);
     }
+    harness.advance(50);
     return harness.nodes.map((node) => requestsTo(node, "write").length);
   }
 
   test("set goes through each coordinator until it is warmed up, when calls overlap", () => {
     const harness = connected(WARM_UP);
 
-    expect(coordinatedOf(harness, { atOnce: 10 })).toEqual([20, 20, 20]);
-    expect(coordinatedOf(harness, { atOnce: 10 })).toEqual([0, 0, 0]);
+    expect(coordinatedOf(harness, { gapMs: 1 })).toEqual([20, 20, 20]);
+    expect(coordinatedOf(harness, { gapMs: 1 })).toEqual([0, 0, 0]);
   });
 
-  test("set takes the fast path at once when calls do not overlap", () => {
-    expect(coordinatedOf(connected(WARM_UP), { atOnce: 1 })).toEqual([0, 0, 0]);
+  test.each([
+    ["one at a time", 10],
+    ["in one burst", 0],
+  ])("set takes the fast path from the start when calls come %s", (_, gapMs) => {
+    expect(coordinatedOf(connected(WARM_UP), { gapMs })).toEqual([0, 0, 0]);
   });
 
   test("set warms up a node again after its restart", () => {
     const harness = connected(WARM_UP);
-    coordinatedOf(harness, { atOnce: 10 });
+    coordinatedOf(harness, { gapMs: 1 });
 
     harness.kill(harness.nodes[1]!);
     harness.advance(100);
     harness.nodes[1]!.mode = "up";
     harness.advance(2_000);
 
-    expect(coordinatedOf(harness, { atOnce: 10 })).toEqual([0, 20, 0]);
+    expect(coordinatedOf(harness, { gapMs: 1 })).toEqual([0, 20, 0]);
   });
 });
 
