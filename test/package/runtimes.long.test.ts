@@ -11,6 +11,8 @@ import { hasProgram } from "../support/programs.ts";
 const SECRET = "a secret/of sixteen bytes";
 const TLS = { ca: AUTHORITY, cert: NODE_CERTIFICATE, key: NODE_KEY };
 const OFFLINE = { DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
+/** On a busy machine, three nodes in one process do delay each other, and say so. */
+const BUSY_LOOP_WARNING = /^.*This process's busy event loop.*\n(?:.*--trace-warnings.*\n)?/gm;
 
 const RUNTIMES = [
   { runtime: "bun", flags: ["--no-install"], withTls: /^ok\n$/ },
@@ -59,7 +61,7 @@ for (const { runtime, flags, withTls } of RUNTIMES) {
     });
 
     test("embedded nodes form a cluster, and keep their keys when one stops", async (context) => {
-      expect(await outputOf(context, "nodes.mjs", {})).toBe("ok\n");
+      expect((await outputOf(context, "nodes.mjs", {})).replaceAll(BUSY_LOOP_WARNING, "")).toBe("ok\n");
     });
   });
 }
