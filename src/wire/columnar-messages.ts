@@ -207,7 +207,7 @@ const writeColumns: Columns<WriteRequest> = {
         kind: "write",
         id: ids[index]! >>> 0,
         key: keys[index]!,
-        change: wantsVersion ? { ...change, wantsVersion } : change,
+        change: wantsVersion ? { wantsVersion, ...change } : change,
         write: WRITE.values[modes[index]!]!,
         opClient: small(opClients[index]!),
         opSeq: small(opSeqs[index]!),

@@ -308,7 +308,7 @@ export const memberRecord: Field<MemberRecord> = {
   parse(raw) {
     check(Array.isArray(raw), "a member record");
     const moved: unknown = raw[RECORD_FIELDS] ?? null;
-    return { ...settledRecord.parse(raw), ...(moved === null ? NOT_MOVED : placeChange.parse(moved)) };
+    return Object.assign(settledRecord.parse(raw), moved === null ? NOT_MOVED : placeChange.parse(moved));
   },
   weigh(record, cost) {
     settledRecord.weigh?.(record, cost);

@@ -41,7 +41,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "floors-mean-nothing": 34,
   "any-two": 2,
   "returned-heads": 2,
-  "forgotten-counts": 3,
+  "forgotten-counts": 5,
   "blind-bulk": 3,
   "no-zone-groups": 3,
   "unforwarded-cutoffs": 10,

@@ -139,7 +139,7 @@ export function loaded<T>(value: T, options: KeepOptions & Pick<LoadOptions, "em
 }
 
 function completeLoaded(result: unknown, keep: KeepPlan, emptyMs: number): LoadedValue {
-  if (!(result instanceof Loaded)) return { ...keep, emptyMs, value: result, isStorable: true };
+  if (!(result instanceof Loaded)) return { emptyMs, value: result, isStorable: true, ...keep };
   const { emptyFor, ttl, staleFor } = result.options;
   const isStorable = !isOver(ttl);
   const periods = { ttl: isStorable ? ttl : undefined, staleFor: isOver(staleFor) ? 0 : staleFor };

@@ -168,7 +168,7 @@ export class ReadThrough {
     const plan = isNothing ? { ...loaded, ttlMs: loaded.emptyMs, staleMs: 0 } : loaded;
     try {
       const unlimited = { hashes, bytesMax: Number.POSITIVE_INFINITY, useRecords: options.useRecords };
-      const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { ...origin, isNothing });
+      const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { isNothing, ...origin });
       const copy = isNothing ? NOTHING : () => this.decode(format, bytes);
       const isTooLarge = bytes.length > core.view.valueBytesMax;
       if (isTooLarge && loaded.isStorable) this.stats.lostTotal++;

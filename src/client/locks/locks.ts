@@ -40,7 +40,7 @@ export class Locks {
     const driver = this.#driver;
     return lockRequestSender(key, driver.hashes, (request) => {
       const waitMs = request.kind === "queue" ? request.waitMs : 0;
-      const sent = request.kind === "write" ? { ...request, write: driver.options.write } : request;
+      const sent = request.kind === "write" ? { write: driver.options.write, ...request } : request;
       return driver.call(sent, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isSubCall: true });
     });
   }

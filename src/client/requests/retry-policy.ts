@@ -309,7 +309,7 @@ export class RetryPolicy {
       if (call.target === "" && !isWaiting) link.answered(attempt.sentMs, now, this.#ownMs);
       if (message.kind === "written") link.writtenMs = now.monoMs;
       if (message.kind === "got") link.answerBytes.sample(message.value.length);
-      const result = message.kind === "claimed" ? { ...message, address: link.address } : message;
+      const result = message.kind === "claimed" ? { address: link.address, ...message } : message;
       if (this.#parts.router.isFailover(call, link)) this.#parts.counts.failovers++;
       this.#settle(call, result, now, out, link.address);
     } else {

@@ -38,8 +38,19 @@ export function writeLoadPlaceholder(
   const value = loadPlaceholder(opSeq);
   const expiresAt = Math.ceil(now.wallMs + LOAD_MS_MAX);
   const change = { type: "put", value, format: 0, expiresAt, condition: "absent", ifVersion: 0 } as const;
-  const operation = { opClient, opSeq: opSeq - BATCH_SEQ_MIN, attempt: 1, begunAt: now.monoMs };
-  const request = { kind: "write", id: 0, key, change, write: "quorum", ...operation } as const;
+  const request = {
+    kind: "write",
+    id: 0,
+    key,
+    change,
+    write: "quorum",
+    opClient,
+    opSeq: opSeq - BATCH_SEQ_MIN,
+    attempt: 1,
+    isDecidedHere: true,
+    notAfter: NO_DEADLINE,
+    begunAt: now.monoMs,
+  } as const;
   const answer = (result: WriteResult, at: Now) => {
     requestContext.pending--;
     const held = result.status === "ok" ? store.peek(slot, key) : undefined;
@@ -47,10 +58,9 @@ export function writeLoadPlaceholder(
     then(isStored ? held.version : "refused", at);
   };
   const deadlineMs = now.monoMs + options.requestMsMax;
-  const local = { ...request, notAfter: NO_DEADLINE, isDecidedHere: true };
   const list = view.ring.preferenceList(slot);
   const reachable = list.filter((member) => member === view.self || view.isUsable(member));
   if (reachable.length < majorityOf(list.length) || !requestContext.state.hasLease(now))
     then("noQuorum", now);
-  else writes.run({ request: local, slot, deadlineMs, notAfter: NO_DEADLINE, wasSent: false, answer }, now);
+  else writes.run({ request, slot, deadlineMs, notAfter: NO_DEADLINE, wasSent: false, answer }, now);
 }

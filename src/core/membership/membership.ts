@@ -245,7 +245,7 @@ export class Membership {
   }
 
   get counters(): MembershipCounters {
-    return { ...this.#view.counters, departedDropped: this.#table.departed.droppedTotal };
+    return { departedDropped: this.#table.departed.droppedTotal, ...this.#view.counters };
   }
 
   /** Whether the member's process has certainly ended, as opposed to being partitioned. */

@@ -319,8 +319,8 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     return this.#wantsOutline && entry !== undefined && headerOf(entry) !== undefined;
   }
 
-  #agreed(found: Found, now: Now): void {
-    this.#succeed({ ...found, version: this.#version, untilMs: this.#untilMs }, now);
+  #agreed({ entry, operations, retryOutcomes }: Found, now: Now): void {
+    this.#succeed({ entry, operations, retryOutcomes, version: this.#version, untilMs: this.#untilMs }, now);
   }
 
   /**

@@ -67,9 +67,16 @@ export class PaxosAcceptor {
     const slot = slotOfKey(key);
     const floor = store.floor(slot);
     const others = read.status === "ok" ? this.#rememberedOf(request, slot) : NONE;
-    const marks = this.#flagsOf(request, read.entry);
-    const told = { refusedBy: 0, floor, operations: NONE, others };
-    const reply = { ...told, ...marks, ...read, kind: "promised" } as const;
+    const flags = this.#flagsOf(request, read.entry);
+    const reply = {
+      refusedBy: 0,
+      floor,
+      operations: NONE,
+      others,
+      ...flags,
+      ...read,
+      kind: "promised",
+    } as const;
     if (read.status !== "ok") return reply;
     const held = read.entry?.version ?? floor;
     const promised = promises.mayStore(slot, key, { version, origin }) ? 0 : promises.of(slot, key);
@@ -202,9 +209,10 @@ export class PaxosAcceptor {
     const isAbandoned = purpose === "client" && this.#isAbandoned(message, held);
     if (isAbandoned || this.#isFenced(message)) return reply("fenced");
     if (basis === "held" && !counts) return reply(REFUSED.stillCopying);
-    const ttlMs = entry.expiresAt - now.wallMs;
+    const { format, value, expiresAt } = entry;
+    const ttlMs = expiresAt - now.wallMs;
     const isTaking = ttlMs > LOCK_KEPT_MS && !message.hadValue && basis !== "again";
-    if (isTaking && mayBeHeldUnseen(store.clearedVersion(slot), { ...entry, ttlMs }, now.wallMs))
+    if (isTaking && mayBeHeldUnseen(store.clearedVersion(slot), { format, value, ttlMs }, now.wallMs))
       return reply(REFUSED.lockWithheld);
     const cutoff = purpose === "client" ? store.cutoffOf(entry, store.clearedVersion(slot)) : 0;
     const cleared = Math.max(

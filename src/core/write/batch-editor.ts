@@ -30,8 +30,8 @@ export class BatchEditor {
   #open: OpenCollection | undefined;
 
   /** @param stored The store's collection. The caller must call {@link finish} before the store is used. */
-  constructor(limits: CollectionLimits, stored?: OpenCollection) {
-    this.#limits = { ...limits, editMembersMax: EDIT_MEMBERS_MAX };
+  constructor({ bytesMax, membersMax }: CollectionLimits, stored?: OpenCollection) {
+    this.#limits = { bytesMax, membersMax, editMembersMax: EDIT_MEMBERS_MAX };
     this.#stored = stored;
     this.#open = stored;
     stored?.collection.begin();
