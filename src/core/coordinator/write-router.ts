@@ -139,7 +139,7 @@ export class WriteRouter {
     const isAble = (member: MemberId) => member === view.self || isCandidate(member);
     // If two coordinators race while a replica is missing, only that replica could tell which write won.
     if (!needsCurrent(request.change) && request.write !== "async" && list.every(isAble)) return view.self;
-    // The acting primary: the first reachable replica in the preference list.
+    // The acting primary: the first reachable replica that is in sync.
     return list.find(isAble);
   }
 

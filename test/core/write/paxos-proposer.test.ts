@@ -671,3 +671,14 @@ describe("an async set with ifPresent of a missing key, while late snapshots can
     expect(outcomeOf(setWithout(["b", "c"], { hasPaxos: false }).reply)).toBe(false);
   });
 });
+
+test("increment takes one round at the second replica while the first copies its data after a restart", () => {
+  const trio = new Trio(hashes);
+  const key = trio.keyOf("b", "a", "c");
+  trio.a.view.mayBeInSync = (member) => member !== "b";
+
+  const id = trio.write(key, increment);
+
+  expect(trio.reply(id)).toMatchObject({ outcome: 1 });
+  expect(rounds(trio)).toEqual(["decide"]);
+});
