@@ -272,11 +272,12 @@ test("async increment is not applied again when its read returns a write that fo
 });
 
 test.each([
-  ["goes back to its client", "first", "b", { code: "ERR_TIMEOUT", applied: "no", elsewhere: true }],
-  ["is applied", "third", "c", { outcome: 2 }],
+  ["goes back to its client", "first", 5, "b", { code: "ERR_TIMEOUT", applied: "no", elsewhere: true }],
+  ["goes back to its client", "first", 150, "b", { code: "ERR_TIMEOUT", applied: "no", elsewhere: true }],
+  ["is applied", "third", 5, "c", { outcome: 2 }],
 ])(
-  "a retried increment at the second replica %s when the %s outbids it",
-  (_result, _place, writer, reply) => {
+  "a retried increment at the second replica %s when the %s outbids it in a round of %i ms",
+  (_result, _place, roundMs, writer, reply) => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b", "a", "c");
     trio.held.add("b").add("c");
@@ -284,6 +285,7 @@ test.each([
     trio.run(5);
     const written = counter(key, { version: stampOf(trio.now.wallMs), origin: writer.charCodeAt(0) });
     for (const member of ALL) trio.put(member, written);
+    trio.run(roundMs - 5);
 
     for (const member of ["b", "c"]) trio.release(member);
     trio.run(50);
