@@ -142,8 +142,9 @@ export class GracefulStop {
     if (mayBeSpare && members.every((id) => this.#replied.has(id) && cluster.isHealthy(id))) {
       // A snapshot is trusted less if other nodes go on, so give them time to say that they are stopping too.
       if (this.#parts.hasSnapshots && waitedMs < HANDOVER_DELAY_MS) return "wait";
-      const isRingOld = now.monoMs - slots.adoptedMs >= RETRY_WINDOW_MS;
-      return isOverdue || (isRingOld && members.every((id) => hints.isHandedOver(id))) ? "exit" : "wait";
+      // Writes conflict when their coordinator changes, and their retries need this node's records.
+      const isQuiet = now.monoMs - Math.max(slots.adoptedMs, cluster.refillingMs) >= RETRY_WINDOW_MS;
+      return isOverdue || (isQuiet && members.every((id) => hints.isHandedOver(id))) ? "exit" : "wait";
     }
     return (mayBeSpare ? isOverdue : waitedMs >= HANDOVER_DELAY_MS) ? "hand over" : "wait";
   }

@@ -74,8 +74,8 @@ export class LiveClusterView implements ClusterView {
   readonly #capabilities: MemberCapabilities;
   /** Whether to stay connected to members that just left. They may know if a retried write was applied. */
   #needsFormers = false;
-  /** Members that restarted recently. Each stays here until some time after it has recopied its data. */
-  readonly #restartedUntilMs = new Map<MemberId, number>();
+  /** Members that restarted recently. Each has the last time at which it was still copying its data. */
+  readonly #restarted = new Map<MemberId, number>();
   /** Whether the plan was made with zone groups. */
   #hasZoneGroups = true;
   #viewVersion = -1;
@@ -273,13 +273,18 @@ export class LiveClusterView implements ClusterView {
   }
 
   hasRestarted(member: MemberId): boolean {
-    return this.#restartedUntilMs.has(member);
+    return this.#restarted.has(member);
+  }
+
+  /** When a restarted member was last seen copying its data; `-Infinity` if none was of late. */
+  get refillingMs(): number {
+    return Math.max(...this.#restarted.values());
   }
 
   mayBeClearedElsewhere(slot: Slot): boolean {
-    if (this.#restartedUntilMs.size === 0) return false;
+    if (this.#restarted.size === 0) return false;
     const list = this.#rings.current?.preferenceList(slot) ?? [];
-    return list.filter((id) => this.#restartedUntilMs.has(id)).length >= sourcesNeeded(list.length);
+    return list.filter((id) => this.#restarted.has(id)).length >= sourcesNeeded(list.length);
   }
 
   /**
@@ -338,10 +343,9 @@ export class LiveClusterView implements ClusterView {
   review(now: Now): void {
     const { slots, heartbeats } = this.#parts;
     if (this.#isSettled) slots.settledMs = Math.min(slots.settledMs, now.monoMs);
-    for (const [id, untilMs] of this.#restartedUntilMs) {
-      if (this.#rings.current?.has(id) && !this.mayBeInSync(id))
-        this.#restartedUntilMs.set(id, now.monoMs + CLEAR_SPREAD_MS);
-      else if (now.monoMs >= untilMs) this.#restartedUntilMs.delete(id);
+    for (const [id, refillingMs] of this.#restarted) {
+      if (this.#rings.current?.has(id) && !this.mayBeInSync(id)) this.#restarted.set(id, now.monoMs);
+      else if (now.monoMs >= refillingMs + CLEAR_SPREAD_MS) this.#restarted.delete(id);
     }
     if (!this.#needsFormers || now.monoMs - slots.settledMs < RETRY_WINDOW_MS) return;
     this.#needsFormers = false;
@@ -421,7 +425,7 @@ export class LiveClusterView implements ClusterView {
       // A former member whose slots have all moved on has lost no copy, like a node with a new name.
       const isNewcomer = this.#isSettled && isOut(before.ringState) && record.ringState === "joining";
       mark("former member rejoins as a newcomer", isRestarted && isNewcomer);
-      if (isRestarted && !isNewcomer) this.#restartedUntilMs.set(record.id, now.monoMs + CLEAR_SPREAD_MS);
+      if (isRestarted && !isNewcomer) this.#restarted.set(record.id, now.monoMs);
       if (isGone || isRestarted)
         this.#listener.memberChanged(record.id, { isGone, isRestarted, ringBefore }, now);
     }
