@@ -62,3 +62,12 @@ test("deletes and increments of popular keys succeed when the wait for a core ju
 
   expect(errors).toEqual([]);
 });
+
+test("writes of popular keys succeed during a rolling deploy while nodes wait 4 ms for a core", () => {
+  const mix = { get: 20, set: 50, delete: 15, increment: 15 };
+  const fleet = new Fleet({ alpha: 1.5, mix }, { seed: 1, hashes });
+  fleet.waitForCores(4);
+  fleet.run({ callsPerSecond: 400, seconds: 3 });
+
+  expect(fleet.deploy(400)).toEqual([]);
+});

@@ -154,9 +154,7 @@ export class Connections {
       if (!acceptor.isRunning || this.#listeners.get(target.address) !== acceptor) {
         return fail("refused", backMs);
       }
-      // A process that is only working through a turn answers afterwards.
-      if (!acceptor.isResponsive && this.processors?.isBusy(acceptor) !== true)
-        return fail("timeout", DIAL_TIMEOUT_MS);
+      if (this.#isFrozen(acceptor)) return fail("timeout", DIAL_TIMEOUT_MS);
       if (dialler.id === acceptor.id || !isSameCluster(dialler, acceptor)) {
         const by = dialler.introduce();
         const answering = acceptor.introduce();
@@ -211,7 +209,7 @@ export class Connections {
     const back = this.#network.delayMs(target.host, caller.host, "gossip");
     this.#queue.after(there() + back + there(), () => {
       const isThere = target.isRunning && this.#listeners.get(address) === target;
-      const isSilent = this.#silentHosts.has(target.host) || !target.isResponsive;
+      const isSilent = this.#silentHosts.has(target.host) || this.#isFrozen(target);
       if (isSilent || !this.#network.isConnected(caller.host, target.host))
         answer(undefined, DIAL_TIMEOUT_MS);
       else if (!isThere) answer(undefined, back);
@@ -329,6 +327,11 @@ export class Connections {
       if (side.heldBytes > HELD_BYTES_MAX) this.#breakSide(connection, from);
       else if (side.held.length === 1) this.#retransmitLater(connection, from);
     });
+  }
+
+  /** A process that is only working through a turn answers afterwards. */
+  #isFrozen(endpoint: Endpoint): boolean {
+    return !endpoint.isResponsive && this.processors?.isBusy(endpoint) !== true;
   }
 
   #reportProgress(connection: Connection): void {

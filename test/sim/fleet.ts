@@ -5,12 +5,14 @@ import type { Hashes } from "../../src/base/hashing/hash.ts";
 import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { Operation } from "./client-adapter.ts";
 import { ClientProcess } from "./client-process.ts";
+import { DrainingNode } from "./draining-node.ts";
 import { Processors } from "./processors.ts";
 import { prngFor } from "./randomness.ts";
 import { createDirectClient } from "./subjects.ts";
 import { World } from "./world.ts";
 
 const TIMEOUT_MS = 1_000;
+const STEP_MS_MAX = 60_000;
 const KEYS = 20_000;
 const CORES = 2;
 /** Processors this slow reach their capacity at a rate that is quick to simulate. */
@@ -46,7 +48,12 @@ export class Fleet {
 
   constructor({ alpha, mix }: FleetWorkload, { seed, hashes }: { seed: number; hashes: Hashes }) {
     const options = { seed, hashes, codecEvery: 1_024, storeBytesMax: 64 << 20, hasDefaultReaders: false };
-    this.world = new World({ ...options, createClient: createDirectClient, network: { tailChance: 0 } });
+    this.world = new World({
+      ...options,
+      createClient: createDirectClient,
+      createNode: (...made) => new DrainingNode(...made),
+      network: { tailChance: 0 },
+    });
     this.world.bootCluster(3);
     this.#clients = ["c1", "c2", "c3", "c4"].map((name) => this.world.startClient(name));
     this.world.run(2_000);
@@ -70,6 +77,26 @@ export class Fleet {
     }
     const messagesPerCall = (this.#processors.messagesTotal - before) / this.#succeeded;
     return { succeededPerSecond: this.#succeeded / seconds, messagesPerCall, errors: this.#errors };
+  }
+
+  /** Restarts each node in turn, as soon as the previous one is ready. Returns the errors of all calls. */
+  deploy(callsPerSecond: number): readonly string[] {
+    const errors: string[] = [];
+    const run = (seconds: number) => errors.push(...this.run({ callsPerSecond, seconds }).errors);
+    const runUntil = (isDone: () => boolean): void => {
+      const untilMs = this.world.nowMs + STEP_MS_MAX;
+      while (!isDone() && this.world.nowMs < untilMs) run(0.025);
+      if (!isDone()) throw new Error(`The deploy is stuck:\n${this.world.describe()}`);
+    };
+    for (const node of this.world.running) {
+      node.shutDown(STEP_MS_MAX);
+      runUntil(() => !node.isRunning);
+      run(1);
+      this.world.restart(node.id);
+      runUntil(() => node.status?.isReady === true);
+    }
+    run(2);
+    return errors;
   }
 
   /** Makes each turn of a node wait about `meanMs` for a core. */
