@@ -23,7 +23,7 @@
 //
 // Any node accepts any key. A replica coordinates; any other node forwards the write, once, to a reachable
 // replica. The first attempt of a conditional or `async` write goes to the slot's acting primary, the first
-// reachable replica. While a replica is missing, so does that of any write.
+// reachable replica in sync. While a replica is missing, so does that of any write.
 // When the primary is slow or silent (the request is a retry, or sets `isDecidedHere`), the
 // receiving replica coordinates. A hot key keeps one coordinator: if a replica earlier in the preference list
 // has just written the key, the write is forwarded to it. In a failover or a ring change, an `async` write

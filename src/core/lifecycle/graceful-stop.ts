@@ -4,7 +4,8 @@
 // that stop together, at least one learns of the other, so at most one relies on the other staying.
 //
 // - If keys have three or more replicas and every other member is healthy and staying, the node delivers its
-//   hints and exits. It keeps its place in the ring, so a restart moves no data.
+//   hints and exits. It keeps its place in the ring, so a restart moves no data. Just after a ring change
+//   or a peer's restart, it first waits for retried writes.
 // - Otherwise the node leaves the ring (`ring-lifecycle.ts`), which transfers its slots.
 // - If no node is staying, or no majority answers, the slots cannot be transferred, and the node exits.
 

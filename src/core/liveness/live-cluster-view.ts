@@ -276,7 +276,7 @@ export class LiveClusterView implements ClusterView {
     return this.#restarted.has(member);
   }
 
-  /** When a restarted member was last seen copying its data; `-Infinity` if none was of late. */
+  /** When a restarted member was last seen copying its data; `-Infinity` if none has restarted recently. */
   get refillingMs(): number {
     return Math.max(...this.#restarted.values());
   }
