@@ -35,7 +35,7 @@ import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logg
 import { resolveSecret, type Secret } from "./security/secret.ts";
 import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.ts";
 
-const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
+export const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
 const MEMORY_BYTES_MIN = 1024 * 1024;
 /** A value's maximum size as a fraction of `memory`. A value plus its key must fit in half of `memory`. */
 const VALUE_SHARE_MAX = 0.49;

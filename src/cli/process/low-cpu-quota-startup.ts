@@ -1,12 +1,11 @@
-// Prepares a `ringhold node` process for a small CPU quota: sets V8's compiler flags and warms up the code. A
-// node that is embedded in an application skips this, because V8 flags would affect the whole application.
+// Prepares a `ringhold node` process for a small CPU quota: sets V8's compiler flags and warms up the code.
 
 import { monotonicMs } from "../../io/time/clock.ts";
 import { createLogger } from "../../server/observability/logger.ts";
 import type { CpuQuota } from "../../server/resources/cpu-quota.ts";
 import { checkNodeFlags, type NodeFlags } from "../node-options.ts";
-import { jitFlags } from "./jit-settings.ts";
 import { untilInterrupted } from "./signals.ts";
+import { setV8Flags, smallQuotaFlags } from "./v8-flags.ts";
 
 /**
  * A node with a CPU quota of at most this many cores warms up its code before it serves clients. JIT
@@ -16,12 +15,18 @@ const SMALL_CORES_MAX = 0.5;
 /** Time limit for the warm-up. The node is not listening yet, so liveness probes fail until it ends. */
 const WARM_UP_MS_MAX = 8_000;
 
-/**
- * Whether the CPU quota is small and this node runs alone. Always false for a node that was started by
- * `--cores` or by a local cluster, because such nodes share the quota.
- */
-export function hasSmallQuota(quota: CpuQuota | undefined, { supervised, ownerPid }: NodeFlags): boolean {
-  return quota !== undefined && quota.cores <= SMALL_CORES_MAX && !supervised && ownerPid === undefined;
+/** Whether the CPU quota is small and this node has it to itself. */
+export function hasSmallQuota(quota: CpuQuota | undefined, flags: NodeFlags): boolean {
+  return isSmallQuota(quota) && isStandalone(flags);
+}
+
+export function isSmallQuota(quota: CpuQuota | undefined): boolean {
+  return quota !== undefined && quota.cores <= SMALL_CORES_MAX;
+}
+
+/** False for a node of `--cores` or of a local cluster, which shares its limits with the other nodes. */
+export function isStandalone({ supervised, ownerPid }: NodeFlags): boolean {
+  return !supervised && ownerPid === undefined;
 }
 
 /**
@@ -36,9 +41,8 @@ export async function prepareForSmallQuota(flags: NodeFlags): Promise<boolean> {
   let mayStart = true;
   await untilInterrupted(async (interrupted) => {
     logger.info({}, "warming up before listening, because the CPU quota is small");
-    // Import before setting the flags: a flag change invalidates V8's code cache for Node.js built-ins.
-    const [v8, { warmUp }] = await Promise.all([import("node:v8"), import("./warm-up.ts")]);
-    for (const flag of jitFlags(process)) v8.setFlagsFromString(flag);
+    const { warmUp } = await import("./warm-up.ts");
+    await setV8Flags(smallQuotaFlags(process));
     const startMs = monotonicMs();
     const late = AbortSignal.timeout(WARM_UP_MS_MAX);
     try {

@@ -11,11 +11,14 @@ import { readNow } from "../../io/time/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { onStopRequest } from "../../local/stop-request.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
+import { MEMORY_BYTES_DEFAULT } from "../../server/options.ts";
 import { cpuQuota } from "../../server/resources/cpu-quota.ts";
+import { memoryLimits } from "../../server/resources/memory-limits.ts";
 import { type NodeFlags, nodeOptions, toUsageError } from "../node-options.ts";
 import { printJson, printLine, printMessage } from "../output/output.ts";
-import { hasSmallQuota, prepareForSmallQuota } from "./low-cpu-quota-startup.ts";
+import { hasSmallQuota, isSmallQuota, isStandalone, prepareForSmallQuota } from "./low-cpu-quota-startup.ts";
 import { onSupervisorExit, reportToSupervisor } from "./supervisor-channel.ts";
+import { hasSpareMemory, servingFlags, setV8Flags } from "./v8-flags.ts";
 
 /** Interval at which a node checks that the process named by `--owner-pid` is still alive. */
 const OWNER_CHECK_MS = 500;
@@ -28,7 +31,8 @@ const UNREAD_MS_MAX = 1_000;
  * @throws {UsageError} for invalid flags; the node's own error if it cannot start or crashes
  */
 export async function runNode(flags: NodeFlags): Promise<void> {
-  if (hasSmallQuota(cpuQuota(), flags) && !(await prepareForSmallQuota(flags))) return;
+  const quota = cpuQuota();
+  if (hasSmallQuota(quota, flags) && !(await prepareForSmallQuota(flags))) return;
   const onEvent = flags.supervised ? reportCluster : undefined;
   const server = await openServer({ ...nodeOptions(flags), onEvent }).catch((error: unknown) => {
     throw toUsageError(error, flags.secretFile);
@@ -53,12 +57,17 @@ export async function runNode(flags: NodeFlags): Promise<void> {
     // Ignore this rejection: if the node stops before it is ready, `server.ended` below reports why.
     () => {},
   );
+  if (!isSmallQuota(quota)) await setV8Flags(servingFlags(process, mayGrowHeap(flags)));
   const problem = await server.ended;
   if (flags.supervised && !isStopping && problem === undefined) await reportToSupervisor("removed");
   for (const off of forget) off();
   // Force an exit later, in case unread stdout or stderr output keeps the process alive.
   setTimeout(() => process.exit(), UNREAD_MS_MAX).unref();
   if (problem !== undefined) throw problem;
+}
+
+function mayGrowHeap(flags: NodeFlags): boolean {
+  return isStandalone(flags) && hasSpareMemory(flags.memory ?? MEMORY_BYTES_DEFAULT, memoryLimits());
 }
 
 function announce(server: RunningServer, isJson: boolean): void {

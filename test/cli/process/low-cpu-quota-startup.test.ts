@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import type { NodeFlags } from "../../../src/cli/node-options.ts";
-import { jitFlags } from "../../../src/cli/process/jit-settings.ts";
 import { hasSmallQuota } from "../../../src/cli/process/low-cpu-quota-startup.ts";
 import { warmUp } from "../../../src/cli/process/warm-up.ts";
 
@@ -14,14 +13,6 @@ test.each<[string, number | undefined, Partial<NodeFlags>, boolean]>([
   const quota = cores === undefined ? undefined : { cores, folder: "" };
 
   expect(hasSmallQuota(quota, { logLevel: "info", ...flags })).toBe(isSmall);
-});
-
-test.each([
-  ["v20.19.0", [], ["--no-turbo-inlining", "--interrupt-budget=400000"]],
-  ["v24.0.0", [], ["--no-turbo-inlining"]],
-  ["v20.19.0", ["--turbo_inlining", "--interrupt-budget=1"], []],
-])("jitFlags suits Node.js %s started with %j", (version, execArgv, flags) => {
-  expect(jitFlags({ version, execArgv })).toEqual(flags);
 });
 
 describe("warmUp", () => {

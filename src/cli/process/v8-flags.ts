@@ -1,0 +1,61 @@
+// V8 flags for a `ringhold node` process. An embedded node sets none: they would affect its application.
+// V8 prints an error for a flag that it does not know, so some are set only on Node.js 20.
+
+import type { MemoryLimit } from "../../server/resources/memory-limits.ts";
+
+type Runtime = Pick<NodeJS.Process, "version" | "execArgv">;
+
+// How much bytecode a function executes before V8 considers optimizing it. The default is 67,584.
+const OPTIMIZE_EARLY = "--interrupt-budget=20000";
+const OPTIMIZE_LATE = "--interrupt-budget=400000";
+const COLLECT_LATE = "--heap-growing-percent=200";
+
+/** The heap may hold more garbage only if this much memory is left beside a full store. */
+const SPARE_BYTES_MIN = 2 ** 30;
+
+/**
+ * Flags for a small CPU quota, against which the compiler's threads count. With 0.25 cores, compiling used a
+ * third to a half of the quota after startup, and again at the first failover. So V8 optimizes only the
+ * hottest functions, and does not inline. Without any optimization, the code used up the whole quota.
+ */
+export function smallQuotaFlags(runtime: Runtime): string[] {
+  return withoutGiven(["--no-turbo-inlining", ...(isNode20(runtime) ? [OPTIMIZE_LATE] : [])], runtime);
+}
+
+/**
+ * Flags for all other nodes. By default, V8 compiles the request path only once the traffic is high, when the
+ * compiler takes the processor from slow code. It also counts network buffers against the limit of the small
+ * heap, so that values of some kilobytes cause several full collections a second.
+ */
+export function servingFlags(runtime: Runtime, mayGrowHeap: boolean): string[] {
+  if (!isNode20(runtime)) return [];
+  return withoutGiven([OPTIMIZE_EARLY, ...(mayGrowHeap ? [COLLECT_LATE] : [])], runtime);
+}
+
+/** False if the limits are unknown. */
+export function hasSpareMemory(storeBytes: number, limits: readonly MemoryLimit[]): boolean {
+  return (
+    limits.length > 0 &&
+    limits.every(({ bytes, usedBytes }) => bytes - usedBytes - storeBytes >= SPARE_BYTES_MIN)
+  );
+}
+
+/** Call this after the imports: a flag change invalidates V8's code cache for Node.js built-ins. */
+export async function setV8Flags(flags: readonly string[]): Promise<void> {
+  if (flags.length === 0) return;
+  const v8 = await import("node:v8");
+  for (const flag of flags) v8.setFlagsFromString(flag);
+}
+
+function isNode20({ version }: Runtime): boolean {
+  return version.startsWith("v20.");
+}
+
+function withoutGiven(flags: readonly string[], { execArgv }: Runtime): string[] {
+  const given = execArgv.map(nameOf);
+  return flags.filter((flag) => !given.includes(nameOf(flag)));
+}
+
+function nameOf(flag: string): string {
+  return flag.replaceAll("_", "-").replaceAll(/^--(no-?)?|=.*/g, "");
+}

@@ -1,0 +1,48 @@
+import { spawnSync } from "node:child_process";
+import { expect, test } from "vitest";
+import { hasSpareMemory, servingFlags, smallQuotaFlags } from "../../../src/cli/process/v8-flags.ts";
+
+const GIB = 2 ** 30;
+
+test.each([
+  ["v20.19.0", [], ["--no-turbo-inlining", "--interrupt-budget=400000"]],
+  ["v24.0.0", [], ["--no-turbo-inlining"]],
+  ["v20.19.0", ["--turbo_inlining", "--interrupt-budget=1"], []],
+])("smallQuotaFlags on Node.js %s started with %j returns %j", (version, execArgv, flags) => {
+  expect(smallQuotaFlags({ version, execArgv })).toEqual(flags);
+});
+
+test.each([
+  ["v20.19.0", [], true, ["--interrupt-budget=20000", "--heap-growing-percent=200"]],
+  ["v20.19.0", [], false, ["--interrupt-budget=20000"]],
+  ["v20.19.0", ["--interrupt_budget=1", "--heap-growing-percent=0"], true, []],
+  ["v24.0.0", [], true, []],
+])(
+  "servingFlags on Node.js %s started with %j, spare memory %s, returns %j",
+  (version, execArgv, isSpare, flags) => {
+    expect(servingFlags({ version, execArgv }, isSpare)).toEqual(flags);
+  },
+);
+
+test("the running Node.js accepts all flags that are chosen for it", () => {
+  const flags = [...smallQuotaFlags(process), ...servingFlags(process, true)];
+
+  const { status, stderr } = spawnSync(process.execPath, [...flags, "--eval", "0"], { encoding: "utf8" });
+
+  expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+});
+
+const machine = { of: "machine", bytes: 16 * GIB, usedBytes: GIB } as const;
+
+test.each([
+  [true, "on an empty machine", [machine]],
+  [false, "on a machine that others fill", [{ ...machine, usedBytes: 12 * GIB }]],
+  [
+    false,
+    "in a container sized for the store",
+    [{ of: "container", bytes: 4.2 * GIB, usedBytes: 0 }, machine],
+  ],
+  [false, "if the limits are unknown", []],
+] as const)("hasSpareMemory for a store of 4 GiB is %s %s", (isSpare, _, limits) => {
+  expect(hasSpareMemory(4 * GIB, limits)).toBe(isSpare);
+});
