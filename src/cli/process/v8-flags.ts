@@ -6,8 +6,14 @@ import type { MemoryLimit } from "../../server/resources/memory-limits.ts";
 type Runtime = Pick<NodeJS.Process, "version" | "execArgv">;
 
 // How much bytecode a function executes before V8 considers optimizing it. The default is 67,584.
-const OPTIMIZE_EARLY = "--interrupt-budget=20000";
+const OPTIMIZE_EARLY = "--interrupt-budget=35000";
 const OPTIMIZE_LATE = "--interrupt-budget=400000";
+/** Without these, optimizing early starves the event loop when traffic starts at once. */
+const OPTIMIZE_CHEAPLY = [
+  "--max-inlined-bytecode-size=60",
+  "--max-inlined-bytecode-size-cumulative=200",
+  "--no-turbo-loop-peeling",
+];
 const COLLECT_LATE = "--heap-growing-percent=200";
 
 /** The heap may hold more garbage only if this much memory is left beside a full store. */
@@ -29,7 +35,7 @@ export function smallQuotaFlags(runtime: Runtime): string[] {
  */
 export function servingFlags(runtime: Runtime, mayGrowHeap: boolean): string[] {
   if (!isNode20(runtime)) return [];
-  return withoutGiven([OPTIMIZE_EARLY, ...(mayGrowHeap ? [COLLECT_LATE] : [])], runtime);
+  return withoutGiven([OPTIMIZE_EARLY, ...OPTIMIZE_CHEAPLY, ...(mayGrowHeap ? [COLLECT_LATE] : [])], runtime);
 }
 
 /** False if the limits are unknown. */

@@ -12,17 +12,26 @@ test.each([
   expect(smallQuotaFlags({ version, execArgv })).toEqual(flags);
 });
 
-test.each([
-  ["v20.19.0", [], true, ["--interrupt-budget=20000", "--heap-growing-percent=200"]],
-  ["v20.19.0", [], false, ["--interrupt-budget=20000"]],
-  ["v20.19.0", ["--interrupt_budget=1", "--heap-growing-percent=0"], true, []],
-  ["v24.0.0", [], true, []],
-])(
-  "servingFlags on Node.js %s started with %j, spare memory %s, returns %j",
-  (version, execArgv, isSpare, flags) => {
-    expect(servingFlags({ version, execArgv }, isSpare)).toEqual(flags);
-  },
-);
+test("servingFlags lets the heap grow only with spare memory", () => {
+  const runtime = { version: "v20.19.0", execArgv: [] };
+
+  expect(servingFlags(runtime, true)).toContain("--heap-growing-percent=200");
+  expect(servingFlags(runtime, false).join()).not.toContain("heap");
+});
+
+test("servingFlags omits only the flags that the user gave, in any spelling", () => {
+  const execArgv = [
+    "--interrupt_budget=1",
+    "--turbo-loop-peeling",
+    "--max-inlined-bytecode-size-cumulative=9",
+  ];
+
+  expect(servingFlags({ version: "v20.19.0", execArgv }, false)).toEqual(["--max-inlined-bytecode-size=60"]);
+});
+
+test("servingFlags returns none on a later Node.js", () => {
+  expect(servingFlags({ version: "v24.0.0", execArgv: [] }, true)).toEqual([]);
+});
 
 test("the running Node.js accepts all flags that are chosen for it", () => {
   const flags = [...smallQuotaFlags(process), ...servingFlags(process, true)];
