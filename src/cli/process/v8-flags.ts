@@ -1,7 +1,7 @@
 // V8 flags for a `ringhold node` process. An embedded node sets none: they would affect its application.
 // V8 prints an error for a flag that it does not know, so some are set only on Node.js 20.
 
-import type { MemoryLimit } from "../../server/resources/memory-limits.ts";
+import { type MemoryLimit, tightestLimit } from "../../server/resources/memory-limits.ts";
 
 type Runtime = Pick<NodeJS.Process, "version" | "execArgv">;
 
@@ -40,10 +40,8 @@ export function servingFlags(runtime: Runtime, mayGrowHeap: boolean): string[] {
 
 /** False if the limits are unknown. */
 export function hasSpareMemory(storeBytes: number, limits: readonly MemoryLimit[]): boolean {
-  return (
-    limits.length > 0 &&
-    limits.every(({ bytes, usedBytes }) => bytes - usedBytes - storeBytes >= SPARE_BYTES_MIN)
-  );
+  const tightest = tightestLimit(limits);
+  return tightest !== undefined && tightest.bytes - tightest.usedBytes >= storeBytes + SPARE_BYTES_MIN;
 }
 
 /** Call this after the imports: a flag change invalidates V8's code cache for Node.js built-ins. */
