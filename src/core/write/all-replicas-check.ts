@@ -59,10 +59,11 @@ export class AllReplicasCheck implements Task {
     const { key, slot, deadlineMs } = this.#plan;
     this.#target ??= newest;
     const target = this.#target;
-    // A replica without a value agrees with a tombstone, which each replica drops on its own schedule.
+    // Each replica drops tombstones on its own schedule, so versions matter only while one has a value.
+    // `newest` cannot tell: it is a tombstone as soon as the fastest clock has expired the value.
+    const isGone = answers.every(({ reply }) => reply.entry?.value === undefined);
     const isCurrent = ({ reply: { entry } }: Answer): boolean =>
-      (entry?.value === undefined && newest?.value === undefined) ||
-      (entry !== undefined && target !== undefined && compareVersions(entry, target) >= 0);
+      isGone || (entry !== undefined && target !== undefined && compareVersions(entry, target) >= 0);
     const behind = answers.filter((answer) => !isCurrent(answer)).map(({ member }) => member);
     if (isComplete && behind.length === 0 && answers.every(({ reply }) => reply.counts)) {
       this.#done(true, now);

@@ -43,3 +43,21 @@ test.each(CHANGES)(
     expect(trio.reply(retry)).toMatchObject({ kind: "failed", code: "ERR_TIMEOUT", applied: "maybe" });
   },
 );
+
+test("A retried set to all replicas waits for one that lacks it until the value has expired on all others", () => {
+  const trio = new Trio(hashes, undefined, { hasPaxos: true });
+  const key = trio.keyOf("a");
+  const change = { ...setTo("1"), ttlMs: 500 };
+  const expiredMs = trio.now.wallMs + change.ttlMs;
+  trio.isLost = (to, { kind }) => to === "c" && kind !== "read";
+  trio.write(key, change, { opSeq: 99 });
+  const retry = trio.write(key, change, { opSeq: 99, attempt: 2, write: "all" });
+
+  trio.a.store.sweep(expiredMs, 100);
+  trio.run(300);
+  expect(trio.reply(retry)).toBeUndefined();
+
+  trio.node("b").store.sweep(expiredMs, 100);
+  trio.run(300);
+  expect(trio.reply(retry)).toMatchObject({ kind: "written" });
+});
