@@ -249,7 +249,10 @@ test("a retry succeeds after its own write-back when two replicas are new and a 
   expect(trio.reply(id)).toMatchObject({ outcome: 2 });
 });
 
-test("async increment is not applied again when its read returns a write that followed its retry", () => {
+test.each([
+  { writer: "the same client", opClient: 7 },
+  { writer: "another client", opClient: 8 },
+])("async increment is not applied again when $writer has overwritten its retry", ({ opClient }) => {
   const trio = new Trio(hashes);
   const key = trio.keyOf("a");
   trio.isBehind = true;
@@ -258,10 +261,7 @@ test("async increment is not applied again when its read returns a write that fo
   const retried = { version: version(999), attempt: 2, number: 1, wasInSync: true };
   for (const member of ["b", "c"]) {
     trio.node(member).operations.record(7, 900, retried);
-    trio.put(
-      member,
-      counter(key, { value: new TextEncoder().encode("2"), origin: 2, opClient: 7, opSeq: 901 }),
-    );
+    trio.put(member, counter(key, { value: new TextEncoder().encode("2"), origin: 2, opClient, opSeq: 901 }));
   }
 
   for (const member of ["b", "c"]) trio.release(member);

@@ -54,6 +54,8 @@ export class NoPaxosWrite {
   /** The ID of the ring when this write began, or when it last asked the replicas about earlier attempts. */
   #askedRingId: RingId | undefined;
   #hasAsked = false;
+  /** The version of the local copy when the latest read began. */
+  #versionBeforeRead = 0;
   /** Whether this write may already be stored on a replica that has not answered. */
   #mayBeLeft = false;
   /** The key's entry from which the write's new value was last computed. */
@@ -127,6 +129,7 @@ export class NoPaxosWrite {
   #readNewest(now: Now): void {
     const mode = this.#request.write === "async" ? "degraded" : "quorum";
     const request = { key: this.#request.key, slot: this.#slot, mode, deadlineMs: this.#deadlineMs } as const;
+    this.#versionBeforeRead = this.#context.store.head(this.#slot, request.key)?.version ?? 0;
     new QuorumRead(this.#context, request, (result, at) => this.#haveRead(result, at)).start(now);
   }
 
@@ -138,7 +141,7 @@ export class NoPaxosWrite {
       contested();
     } else if (result.entry !== undefined && isWrittenBy(result.entry, this.#request)) {
       this.#haveReadOwn(result.entry, now);
-    } else if (this.#askedRingId !== this.#context.view.ring?.id || this.#hasClientMovedOn(result.entry)) {
+    } else if (this.#askedRingId !== this.#context.view.ring?.id || this.#mayFollowRetry(result.entry)) {
       // A retry of this write may have run on other replicas meanwhile.
       this.#ask(now);
     } else {
@@ -146,11 +149,15 @@ export class NoPaxosWrite {
     }
   }
 
-  /** Whether `entry` is a later write of the same client, through another node. Asking once is enough. */
-  #hasClientMovedOn(entry: Entry | undefined): boolean {
-    const { opClient, opSeq } = this.#request;
-    if (this.#hasAsked || entry?.opClient !== opClient) return false;
-    return entry.opSeq > opSeq && entry.origin !== this.#context.origin;
+  /**
+   * Whether another node may have built `entry` on a retry of this write. Replicas would then reject this
+   * attempt, but an `async` write does not wait for them. It asks only once, or a busy key would starve it.
+   */
+  #mayFollowRetry(entry: Entry | undefined): boolean {
+    const { write, opClient, opSeq } = this.#request;
+    if (write !== "async" || this.#hasAsked) return false;
+    if (entry === undefined || entry.origin === this.#context.origin) return false;
+    return entry.version > this.#versionBeforeRead || (entry.opClient === opClient && entry.opSeq > opSeq);
   }
 
   /**
