@@ -171,7 +171,7 @@ export function makeFixture(
   const replica = new Replica({ ...copies, onDemand: (slot) => demanded.push(slot) });
   const acceptor = new PaxosAcceptor(copies, replica);
   const hints = new HintedHandoff({
-    ...{ store, view, outbox, options, nextId },
+    ...{ store, slots, view, outbox, options, nextId },
     shouldThrottle: () => busy.isBusy,
     repair: (key) => repaired.push(key),
     clearOwn: (message, now) => replica.clear(message, now),

@@ -274,7 +274,10 @@ export class ClearTask implements Task {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#context.forget(this);
-    if (this.#version !== VERSION_UNCHOSEN && !this.#isFenced) this.#keepHints();
+    if (this.#version === VERSION_UNCHOSEN) return;
+    // A replica may have applied a fenced attempt before the retry, and the retry may fail.
+    if (this.#isFenced) for (const slot of this.#request.slots) this.#context.slots.flagForRepair(slot);
+    else this.#keepHints();
   }
 
   /**

@@ -15,7 +15,7 @@
 // - A retry may have superseded this attempt of the clear. So a coordinator's hint names the attempt, and the
 //   target can reject a superseded one.
 // - A coordinator may not have cleared its own copy, because no replica confirmed in time. It does so once
-//   the target has accepted the hint.
+//   the target has accepted the hint, and runs anti-entropy if the target rejects it as superseded.
 //
 // Backpressure: replay uses a window of unanswered messages, so a returning node is fed no faster than it
 // answers. The window is small while client requests are queueing here.
@@ -23,6 +23,7 @@
 import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
 import { EXACT } from "../messages/capabilities.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
 import type { CatchUpReply } from "../messages/replicas.ts";
@@ -103,6 +104,7 @@ interface Target {
 
 export interface HintedHandoffParts {
   readonly store: Store;
+  readonly slots: Pick<SlotStates, "flagForRepair">;
   readonly view: ClusterView;
   readonly outbox: Outbox;
   readonly options: ReplicationOptions;
@@ -404,7 +406,7 @@ export class HintedHandoff {
         if (clear !== undefined && isSameClear(clear, message)) target.cleared.delete(slot);
       }
     }
-    if (reply.status === "fenced") this.#rehintOwnClear(from, message);
+    if (reply.status === "fenced") this.#clearFenced(from, message);
     else if (reply.status === "ok") this.#followClear(message, now);
     this.#maybeForget(from, target);
     return true;
@@ -415,10 +417,13 @@ export class HintedHandoff {
    * hinted per slot, so the rejected clear may have displaced a valid one. Queues the last clear that this
    * node applied to each slot, if that clear is older than the rejected one.
    */
-  #rehintOwnClear(member: MemberId, { slots, version }: ClearReplica): void {
+  #clearFenced(member: MemberId, { slots, version }: ClearReplica): void {
     for (const slot of slots) {
       const own = this.#parts.store.clearedVersion(slot);
-      if (own > 0 && own < version) this.addClear(member, slot, { version: own, ...NO_OPERATION });
+      if (own >= version) continue;
+      // A replica may have applied the clear before the retry, and the retry may fail.
+      this.#parts.slots.flagForRepair(slot);
+      if (own > 0) this.addClear(member, slot, { version: own, ...NO_OPERATION });
     }
   }
 

@@ -171,6 +171,30 @@ describe("ClearTask", () => {
     });
   });
 
+  test.each([
+    ["a resend", 0],
+    ["a hint", 3_000],
+  ])("flags its own copy for repair when the replica that applied the clear fences %s", (_what, delayMs) => {
+    const trio = new Trio(hashes, ["a", "b"]);
+    const { replica } = trio.node("b");
+    trio.write("k", setTo("v"));
+    trio.isLost = (_to, message) => message.kind === "clearReplica" && message.version > 0;
+    trio.clear("k");
+    const late = trio.sent.findLast(({ message }) => message.kind === "clearReplica")!
+      .message as ClearReplica;
+    trio.run(delayMs);
+    replica.clear(late, trio.now);
+    replica.clear({ ...late, attempt: 2, version: 0 }, trio.now);
+    expect(trio.a.slots.needsRepair(slotOfKey("k"))).toBe(false);
+
+    trio.isLost = () => false;
+    trio.a.hints.replay(trio.now);
+    trio.run(500);
+
+    expect(trio.entryIn("b", "k")).toBeUndefined();
+    expect(trio.a.slots.needsRepair(slotOfKey("k"))).toBe(true);
+  });
+
   test.each(["before it was asked", "after it was asked"])(
     "keeps a hint for a replica whose link was lost %s",
     (when) => {
