@@ -112,9 +112,13 @@ export class AcknowledgementAuditor {
       (entry, index) => (entry !== undefined && isAtLeast(entry, oldest)) || isCleared(replicas[index]!),
     ).length;
     const needed = copiesNeeded(request.write, replicas.length);
-    // Beyond the quorum, a replica without a value needs no tombstone of a deleted or expired one.
+    // Beyond the quorum, a replica without a value needs no tombstone of a deleted or expired one. The next
+    // write may already have replaced the tombstone on others.
     const isGone =
-      holders >= copiesNeeded("quorum", held.length) && held.every((entry) => entry?.value === undefined);
+      holders >= copiesNeeded("quorum", held.length) &&
+      held.every(
+        (entry) => entry?.value === undefined || (isAtLeast(entry, oldest) && !isWrittenBy(entry, request)),
+      );
     if (holders >= needed || world.excuses("too few tombstones, no value left", isGone)) return;
     if (!world.excuses("too few copies, wrong clock", mayHaveExpired)) {
       const where = replicas.map((replica, index) => `${replica!.id}:${held[index]?.version ?? "-"}`);
