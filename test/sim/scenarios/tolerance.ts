@@ -121,19 +121,23 @@ class Trial {
     const victims = list.slice(0, count);
     // Without a node to join, the restarted ones would have to found a cluster, as in `full-restart`.
     if (victims.length === world.running.length) return;
-    for (const id of victims) world.crash(id, this.#chance.chance(0.5));
+    const silent = victims.filter(() => this.#chance.chance(0.5));
+    for (const id of victims) world.crash(id, silent.includes(id));
     resume();
     // Survivors without a majority may recover after 8 s, which empties the cache.
     const mayWaitLong = count > lost || 2 * count < world.nodes.size || this.#settings.recover === "never";
-    world.run(this.#chance.pick([50, 2_000, mayWaitLong ? 12_000 : 0])!);
+    const downMs = this.#chance.pick([50, 2_000, mayWaitLong ? 12_000 : 0])!;
+    // Recovery rule 4: a silent majority could have gone on, so the survivors' copies are not trusted.
+    const mustKeep = count <= lost && !(downMs > 5_000 && 2 * silent.length > world.nodes.size);
+    world.run(downMs);
     for (const id of victims) world.restart(id);
     world.run(1_000);
     restoreService(world);
 
     const byKey = new Map([...world.history.byKey()].filter(([key]) => keys.includes(key)));
-    checkNoStaleReads(count > lost ? "no old value is read" : "no acknowledged write lost", byKey, {
+    checkNoStaleReads(mustKeep ? "no acknowledged write lost" : "no old value is read", byKey, {
       isWriteBinding: () => count <= lost || write !== "async",
-      isReadBound: ({ value }) => count <= lost || value !== undefined,
+      isReadBound: ({ value }) => mustKeep || value !== undefined,
     });
   }
 
