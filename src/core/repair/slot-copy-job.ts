@@ -542,8 +542,12 @@ export class SlotCopyJob {
     const { store, slots, purges, mayBeStale } = this.#parts;
     const { key, version, origin, value } = entry;
     const { status } = store.merge(slot, entry, now.wallMs, { cold: true });
-    if (status !== "newer" || version <= store.clearedVersion(slot) || store.head(slot, key) !== undefined)
+    if (status !== "newer" || store.head(slot, key) !== undefined) return status;
+    if (version <= store.clearedVersion(slot)) {
+      // The source has missed a clear. It gets no hint for that if it has gained the slot since.
+      if (this.#job.isComparison) mayBeStale(member, slot, now);
       return status;
+    }
     const isInSync = slots.isInSync(slot);
     if (isInSync && !isKept(entry, now.wallMs)) return status;
     if (this.#job.isOfLoaded && version <= purges.inheritedFloor(slot)) return status;
