@@ -506,7 +506,8 @@ export class WriteRound implements Task {
     const { slot, write } = this.#plan;
     const { key, version } = this.#entry;
     const asyncVersion = write === "async" ? version : undefined;
-    if (this.#list.includes(view.self)) hints.add(member, { key, slot, version, asyncVersion }, now);
+    const replicas = this.#list;
+    if (replicas.includes(view.self)) hints.add(member, { key, slot, version, asyncVersion, replicas }, now);
     else hints.addSlot(member, slot, now);
   }
 }

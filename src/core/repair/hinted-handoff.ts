@@ -65,6 +65,8 @@ interface MissedWrite {
   readonly version?: number;
   /** The version of the last missed write in mode `async`. */
   asyncVersion?: number | undefined;
+  /** The key's replicas under the write's ring. @default those under the current ring */
+  readonly replicas?: readonly MemberId[];
 }
 
 interface Hint extends MissedWrite {
