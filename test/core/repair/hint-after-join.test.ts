@@ -18,5 +18,5 @@ test("async set reaches the key's new replica when the ring changes before the o
   hints.replay(trio.now);
   trio.deliver();
 
-  expect(trio.entryIn("c", key)?.value).toEqual(setTo("v").value);
+  expect(trio.entryIn("c", key)?.value).toEqual(new TextEncoder().encode("v"));
 });
