@@ -64,6 +64,8 @@ interface Turn {
 }
 
 export class Removers extends Callers {
+  /** Describes each write of a single key that has failed. */
+  readonly failures: string[] = [];
   readonly #write: WriteMode;
   readonly #subjects: readonly Subject[];
   readonly #history = new History();
@@ -175,6 +177,8 @@ export class Removers extends Callers {
     const end = this.#begin(client, effects);
     this.call(client, { f: "write", key, change, write: this.#write }, (result) => {
       if (result.ok && result.outcome !== false) this.count(`${change.type} beside removals`);
+      if (!result.ok && change.type !== "commit")
+        this.failures.push(`${change.type} ${key}: ${result.message}`);
       end(result);
       done();
     });

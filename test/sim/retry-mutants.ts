@@ -5,6 +5,7 @@ import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { disableFailover } from "../support/no-failover.ts";
 import type { Control } from "./controls.ts";
 import type { NodeFactory } from "./node-process.ts";
+import { changingMessages } from "./purge-mutants.ts";
 import { createCoreClient } from "./subjects.ts";
 import type { ClientFactory } from "./world.ts";
 import { WrappedNode } from "./wrapped-node.ts";
@@ -62,6 +63,19 @@ export const RETRY_MUTANTS: readonly Control[] = [
     title: "a write whose outcome died with a replica is retried until its timeout",
     overrides: { createNode: (...made) => new NeverFinal(...made) },
     scenario: "contended-kill",
+    catches: ["availability"],
+  },
+  {
+    name: "unlisted-versions",
+    title: "a replica reports only the last version under which it stored a retried write",
+    overrides: {
+      createNode: changingMessages((sent) => {
+        if (sent.kind !== "promised") return sent;
+        const { storedVersions: _, ...unlisted } = sent;
+        return unlisted;
+      }),
+    },
+    scenario: "calm-removals",
     catches: ["availability"],
   },
   {

@@ -483,3 +483,21 @@ test.each([{}, { isPinned: true, terms: Uint8Array.of(1) } as const])(
     expect(decodeFrame(encodeFrame(messages), FROM_PEER)).toEqual({ ok: true, messages });
   },
 );
+
+test("a promise gets its own wire number and capability when it lists stored versions", () => {
+  const read = {
+    id: 1,
+    status: "ok",
+    counts: true,
+    isNewcomer: false,
+    entry: undefined,
+    clearedVersion: 9,
+  } as const;
+  const rest = { refusedBy: 0, floor: 0, operations: [], others: [], isPlain: false, wasAboveHeld: true };
+  const plain = { kind: "promised", ...read, known: { version: 8, outcome: 0 }, ...rest } as const;
+  const message = { ...plain, storedVersions: [8, 7] };
+
+  expect(packMessage(message)).toEqual([103, ...packMessage(plain).slice(1), [8, 7]]);
+  expect(capabilityFor(message)).toBe("stored-versions");
+  expect(decodeFrame(encodeFrame([message]), FROM_PEER)).toEqual({ ok: true, messages: [message] });
+});

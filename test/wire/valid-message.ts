@@ -515,5 +515,10 @@ export function isValidMessage(message: unknown): boolean {
   const part = name !== undefined && name in message ? { [name]: bytes } : {};
   const names = shaped({ tags: listOf(uint32, 1000), prefixes: listOf(text, 1000) });
   const rules = message.kind === "followed" && "invalidated" in message ? { invalidated: names } : {};
-  return shape !== undefined && shaped({ kind: among(message.kind), ...shape, ...part, ...rules })(message);
+  const versions = message.kind === "promised" &&
+    "storedVersions" in message && { storedVersions: listOf(count, 64) };
+  return (
+    shape !== undefined &&
+    shaped({ kind: among(message.kind), ...shape, ...part, ...rules, ...versions })(message)
+  );
 }

@@ -33,6 +33,9 @@ export const LISTENED_MAX = 10_000;
 /** Maximum operations in one Paxos batch. Further operations go into the next batch. */
 export const DECIDED_OPERATIONS_MAX = 1_024;
 
+/** Maximum versions of one write that a Paxos promise lists. A replica that has stored more lists none. */
+export const STORED_VERSIONS_MAX = 64;
+
 /** Maximum keys in a `settle` message. The sender splits a longer list. */
 export const SETTLED_KEYS_MAX = 100;
 

@@ -171,6 +171,8 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
    * It then got any newer entry only after the call began (`isReplaced` in `detect-applied-retry.ts`).
    */
   readonly wasAboveHeld: boolean;
+  /** All versions under which this replica has stored the `known` write, if its records are complete. */
+  readonly storedVersions?: readonly number[] | undefined;
 }
 
 /** A client operation that was applied as part of a batch, with the result to return if it is retried. */

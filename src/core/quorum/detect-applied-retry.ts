@@ -3,14 +3,17 @@
 // 1. The operation produced the newest version: it is applied once a majority holds that version.
 // 2. W replicas of the current or the previous ring recorded the operation with the same version: it was
 //    applied and then overwritten.
-// 3. N - W + 1 replicas can rule out that they stored the operation: it was never applied, and no longer can
-//    be. A replica that has been copying the slot since before the operation began counts among them, because
-//    it was in no majority.
+// 3. For each version of the operation, N - W + 1 replicas can rule out that they stored it: the operation
+//    was never applied, and no longer can be. A replica that has been copying the slot since before the
+//    operation began counts among them, because it was in no majority.
 // 4. The operation and the newest version are both unconditional writes, and the newest took effect after the
 //    call began. The operation can be linearized just before the newest write, applied or not
 //    ({@link isReplaced}).
 // 5. Otherwise the outcome is unknown. All replicas are asked; if that does not help, the caller gets
 //    "maybe".
+//
+// Each new proposal and each write-back gives the operation another version. Replicas list all that they have
+// stored, so case 2 or 3 applies whenever all of them answer from complete records.
 
 import type { MemberId } from "../../base/ids.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
@@ -55,20 +58,16 @@ export function retryOutcomeOf(
   { operations, replicas, previousList, senders, isOfThisRing, writeBacks }: RetryContext,
 ): RetryOutcome {
   const { answers, newest, formers } = index === 0 ? result : aboutOther(result, index - 1);
-  const isKnowing = (answer: Answer) => knowsOperation(answer, asked);
   const remembered = recordedResults([...answers, ...formers], asked);
   const inNewest = operations.find((each) => isWrittenBy(each, asked));
   if (isWrittenBy(newest, asked) || inNewest !== undefined) return [inNewest?.number ?? 0, ...remembered];
   const inSync = answers.filter(({ reply }) => reply.counts);
-  const isDoneBy = (majority: number, among: readonly Answer[]) => {
-    const versions = among.filter(isKnowing).map(({ reply }) => versionOf(reply, asked));
-    return versions.some((version) => versions.filter((other) => other === version).length >= majority);
-  };
   const before = [...inSync, ...formers].filter(
     ({ member, reply }) => reply.counts && previousList.includes(member),
   );
-  const isDoneBefore = formers.length > 0 && isDoneBy(majorityOf(previousList.length), before);
-  if (isDoneBefore || isDoneBy(majorityOf(replicas), inSync)) return remembered;
+  const isDoneBefore =
+    formers.length > 0 && mostWithOneVersion(before, asked) >= majorityOf(previousList.length);
+  if (isDoneBefore || mostWithOneVersion(inSync, asked) >= majorityOf(replicas)) return remembered;
   // A replica that gained the slot in a ring change keeps no record of the writes that it copied. It may have
   // copied this write from a previous replica that did not answer, and a later write may have built on it.
   // That is ruled out if this node is the new replica, and all its senders have answered and kept records.
@@ -80,12 +79,31 @@ export function retryOutcomeOf(
     !isUnchangedSinceMove(newest, formers, writeBacks);
   if (remembered.length === 0 && !mayBeCopied && inSync.length >= sourcesNeeded(replicas)) return undefined;
 
-  const unknowing = inSync.filter((answer) => !isKnowing(answer) && !answer.reply.isNewcomer).length;
+  const witnesses = inSync.filter((answer) => reportsAllVersions(answer, asked));
+  const denials = witnesses.length - mostWithOneVersion(witnesses, asked);
   const refilling = answers.filter(
     ({ member, reply }) =>
       !reply.counts && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
   ).length;
-  return unknowing + refilling >= sourcesNeeded(replicas) ? undefined : "cannotTell";
+  return denials + refilling >= sourcesNeeded(replicas) ? undefined : "cannotTell";
+}
+
+/** Whether the replica has stored the operation under no other versions than those that it reports. */
+function reportsAllVersions(answer: Answer, operation: OperationId): boolean {
+  if (answer.reply.isNewcomer) return false;
+  return !knowsOperation(answer, operation) || listedVersionsOf(answer) !== undefined;
+}
+
+/** The largest number of these replicas that have stored the operation under the same version. */
+function mostWithOneVersion(answers: readonly Answer[], operation: OperationId): number {
+  const versions = answers
+    .filter((answer) => knowsOperation(answer, operation))
+    .flatMap((answer) => [...new Set(listedVersionsOf(answer)).add(versionOf(answer.reply, operation))]);
+  return Math.max(0, ...versions.map((version) => versions.filter((other) => other === version).length));
+}
+
+function listedVersionsOf({ reply }: Answer): readonly number[] | undefined {
+  return reply.kind === "promised" ? reply.storedVersions : undefined;
 }
 
 /**
@@ -147,7 +165,8 @@ function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
     const { version, number } = reply.others[index] ?? { version: 0, number: 0 };
     const counts = reply.counts && !reply.isNewcomer && reply.others.length > 0;
     const known = version > 0 ? { version, outcome: number } : undefined;
-    return { member, reply: { ...reply, counts, isNewcomer: reply.isNewcomer && !reply.counts, known } };
+    const isNewcomer = reply.isNewcomer && !reply.counts;
+    return { member, reply: { ...reply, counts, isNewcomer, known, storedVersions: undefined } };
   });
   return { ...result, answers, formers: [] };
 }

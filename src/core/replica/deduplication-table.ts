@@ -6,6 +6,7 @@
 // - the fence: once a retry has asked whether the write was stored, earlier attempts are refused. Otherwise
 //   a delayed first attempt could be stored after the replica has answered "this write is unknown".
 // A batch of writes that share one version has its own record, linked in a cycle with those of its writes.
+// An operation that is stored under a further version gets a further record, and the newest one counts.
 //
 // The table is bounded, and the oldest operations are dropped first. A caller may retry for any length of
 // time, so the table also tracks since when it is complete. A missing record proves nothing about an
@@ -102,7 +103,7 @@ export class DeduplicationTable {
   #size = 0;
   #newest = NONE;
 
-  /** @param countMax Operations kept; the oldest are forgotten first. */
+  /** @param countMax Records kept; the oldest are forgotten first. */
   constructor(countMax: number) {
     this.#countMax = countMax;
     this.#recordsPerBlock = Math.ceil(countMax / BLOCKS);
@@ -150,6 +151,17 @@ export class DeduplicationTable {
     };
   }
 
+  /** The versions under which the operation was stored here, from the last to the first. */
+  versionsOf(client: number, seq: number): readonly number[] {
+    const versions: number[] = [];
+    let record = this.#find(client, seq);
+    while (record !== NONE) {
+      if (!this.#isStoredAs(record, 0)) versions.push(Math.abs(this.#doubles[record * DOUBLES + VERSION]!));
+      record = this.#find(client, seq, this.#previousOf(record));
+    }
+    return versions;
+  }
+
   /** The flags that record how the write reached this replica; 0 unless it was stored under `version`. */
   flagsOf(client: number, seq: number, version: number): number {
     const record = this.#find(client, seq);
@@ -168,9 +180,13 @@ export class DeduplicationTable {
    */
   record(client: number, seq: number, stored: Omit<KnownOperation, "fence">, marks = 0): void {
     if (client === 0) return;
-    const record = this.#findOrAdd(client, seq);
-    if (!this.#isStoredAs(record, stored.version)) this.#clearVersion(record);
-    this.#raise(record * WORDS + FENCE, stored.attempt);
+    let record = this.#findOrAdd(client, seq);
+    const fence = Math.max(this.#words[record * WORDS + FENCE]!, stored.attempt);
+    if (!this.#isStoredAs(record, 0) && !this.#isStoredAs(record, stored.version)) {
+      this.#words[record * WORDS + NEXT_IN_BATCH] = NONE;
+      record = this.#add(client, seq);
+    }
+    this.#words[record * WORDS + FENCE] = fence;
     this.#raise(record * WORDS + ATTEMPT, stored.attempt);
     this.#doubles[record * DOUBLES + VERSION] = stored.wasInSync ? stored.version : -stored.version;
     this.#marks[record]! |= marks;
@@ -230,16 +246,20 @@ export class DeduplicationTable {
     if (attempt > this.#words[word]!) this.#words[word] = attempt;
   }
 
-  /** The position of the operation's record in the buffer, or `NONE`. */
-  #find(client: number, seq: number): number {
-    let record = this.#index[this.#bucketOf(client, seq)]!;
+  /** The position of the operation's newest record, or `NONE`. Searches the hash chain from `start`. */
+  #find(client: number, seq: number, start: number = this.#index[this.#bucketOf(client, seq)]!): number {
+    let record = start;
     while (record !== NONE) {
       const at = record * DOUBLES;
       if (this.#doubles[at + SEQ] === seq && this.#doubles[at + CLIENT] === client) break;
-      const before = this.#words[record * WORDS + PREVIOUS]!;
-      record = this.#ageOf(before) > this.#ageOf(record) ? before : NONE;
+      record = this.#previousOf(record);
     }
     return record;
+  }
+
+  #previousOf(record: number): number {
+    const before = this.#words[record * WORDS + PREVIOUS]!;
+    return this.#ageOf(before) > this.#ageOf(record) ? before : NONE;
   }
 
   /** How many records were added after this record. */
@@ -249,7 +269,10 @@ export class DeduplicationTable {
 
   #findOrAdd(client: number, seq: number): number {
     const known = this.#find(client, seq);
-    if (known !== NONE) return known;
+    return known === NONE ? this.#add(client, seq) : known;
+  }
+
+  #add(client: number, seq: number): number {
     const record = this.#newest === this.#countMax ? 1 : this.#newest + 1;
     if (this.#size === this.#countMax) this.#forget(record);
     const block = Math.floor((record - 1) / this.#recordsPerBlock);

@@ -15,6 +15,7 @@
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
+import { STORED_VERSIONS_MAX } from "../messages/limits.ts";
 import type {
   Decide,
   DecidedOperation,
@@ -59,8 +60,10 @@ export class PaxosAcceptor {
   /**
    * Prepare phase: promises the version unless one at least as new is held or promised. The reply carries the
    * held entry in either case.
+   *
+   * @param listsVersions Whether the proposer's release can read `storedVersions`.
    */
-  promise(request: PromiseRequest, now: Now): PromiseReply {
+  promise(request: PromiseRequest, now: Now, listsVersions = true): PromiseReply {
     const { store, promises, clock, clockSkewMsMax: skewMsMax } = this.#parts;
     const read = this.#replica.readStored({ ...request, kind: "read" });
     const { key, version, origin } = request;
@@ -68,11 +71,13 @@ export class PaxosAcceptor {
     const floor = store.floor(slot);
     const others = read.status === "ok" ? this.#rememberedOf(request, slot) : NONE;
     const flags = this.#flagsOf(request, read.entry);
+    const storedVersions = listsVersions && read.known && this.#storedVersionsOf(request, slot);
     const reply = {
       refusedBy: 0,
       floor,
       operations: NONE,
       others,
+      ...(storedVersions && { storedVersions }),
       ...flags,
       ...read,
       kind: "promised",
@@ -109,13 +114,24 @@ export class PaxosAcceptor {
    */
   #rememberedOf({ others, begunAt }: PromiseRequest, slot: Slot): readonly RememberedOperation[] {
     if (others.length === 0) return NONE;
-    const { operations, slots } = this.#parts;
+    const { operations } = this.#parts;
     for (const { opClient, opSeq, attempt } of others) operations.fence(opClient, opSeq, attempt);
-    if (!slots.isInSyncSince(slot, begunAt) || !operations.isCompleteSince(slot, begunAt)) return NONE;
+    if (!this.#hasAllRecordsSince(slot, begunAt)) return NONE;
     return others.map(({ opClient, opSeq }) => {
       const { version, number } = operations.find(opClient, opSeq);
       return { version, number };
     });
+  }
+
+  #storedVersionsOf({ opClient, opSeq, begunAt }: PromiseRequest, slot: Slot): readonly number[] | undefined {
+    if (!this.#hasAllRecordsSince(slot, begunAt)) return undefined;
+    const versions = this.#parts.operations.versionsOf(opClient, opSeq);
+    return versions.length <= STORED_VERSIONS_MAX ? versions : undefined;
+  }
+
+  #hasAllRecordsSince(slot: Slot, begunAt: number): boolean {
+    const { operations, slots } = this.#parts;
+    return slots.isInSyncSince(slot, begunAt) && operations.isCompleteSince(slot, begunAt);
   }
 
   /** The client writes that make up a batched entry. Empty if it is no batch or the list was dropped. */

@@ -207,7 +207,7 @@ export class Replica {
     if (opClient === NO_CLIENT || !slots.isInSync(slot)) return;
     const isRecorded = isBatched(entry)
       ? operations.operationsOf(entry).length > 0
-      : this.knows(opClient, opSeq);
+      : operations.find(opClient, opSeq).version === version;
     if (isRecorded) return;
     // A batched entry does not say which client writes it contains, and old entries would flood the table.
     if (isBatched(entry) || !mayBeRepeated(version, now)) {

@@ -61,7 +61,7 @@ describe("DeduplicationTable", () => {
   });
 });
 
-describe("DeduplicationTable against a Map", () => {
+describe("DeduplicationTable against an array", () => {
   test("returns the same results for random operations and capacities", () => {
     const step = fc.record({
       isFence: fc.boolean(),
@@ -75,24 +75,29 @@ describe("DeduplicationTable against a Map", () => {
         fc.array(step, { maxLength: 400, size: "max" }),
         (countMax, steps) => {
           const table = new DeduplicationTable(countMax);
-          const model = new Map<string, KnownOperation>();
+          const nothing = table.find(1, 1);
+          // The newest record comes first.
+          const model: { key: string; known: KnownOperation }[] = [];
 
           for (const [index, { isFence, client, seq, attempt }] of steps.entries()) {
             const key = `${client}:${seq}`;
-            const known = model.get(key) ?? new DeduplicationTable(1).find(1, 1);
-            const fence = Math.max(known.fence, attempt);
+            const last = model.find((each) => each.key === key);
+            const fence = Math.max(last?.known.fence ?? 0, attempt);
             const stored = { version: index + 1, attempt, number: 7 - index, wasInSync: index % 3 > 0 };
             if (isFence) table.fence(client, seq, attempt);
             else table.record(client, seq, stored);
-            model.set(key, isFence ? { ...known, fence } : { fence, ...stored });
-            if (model.size > countMax) model.delete(model.keys().next().value!);
+            const known = { ...(isFence ? (last?.known ?? nothing) : stored), fence };
+            if (last !== undefined && (isFence || last.known.version === 0)) last.known = known;
+            else model.unshift({ key, known });
+            model.splice(countMax);
           }
 
-          expect(table.size).toBe(model.size);
+          expect(table.size).toBe(model.length);
           for (const client of [1, 2, 2 ** 40, 2 ** 48 - 1]) {
             for (let seq = 1; seq <= 60; seq++) {
-              const expected = model.get(`${client}:${seq}`) ?? new DeduplicationTable(1).find(1, 1);
-              expect(table.find(client, seq)).toEqual(expected);
+              const records = model.filter(({ key }) => key === `${client}:${seq}`).map(({ known }) => known);
+              expect(table.find(client, seq)).toEqual(records[0] ?? nothing);
+              expect(table.versionsOf(client, seq)).toEqual(records.flatMap(({ version }) => version || []));
             }
           }
         },
@@ -121,11 +126,11 @@ describe("DeduplicationTable at its bound", () => {
   );
 
   test.each<[string, (table: DeduplicationTable) => void]>([
-    ["is dropped", (table) => table.record(3, 1, STORED)],
+    ["is dropped", (table) => [1, 2].map((seq) => table.record(3, seq, STORED))],
     ["is retracted", (table) => table.retract(1, 2, 9)],
     ["gets another version", (table) => table.record(1, 2, { ...STORED, version: 10 })],
   ])("operationsOf returns no part of a batch when one of its writes %s", (_name, lose) => {
-    const table = new DeduplicationTable(3);
+    const table = new DeduplicationTable(4);
     const batch = { opClient: 2, opSeq: 1, version: 9 };
     const writes = [1, 2].map((opSeq) => ({ opClient: 1, opSeq, attempt: 1, number: 0 }));
     for (const { opClient, opSeq } of [...writes, batch]) table.record(opClient, opSeq, STORED);

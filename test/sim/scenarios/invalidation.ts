@@ -10,6 +10,7 @@ import { prngFor } from "../randomness.ts";
 import { Removers } from "../removers.ts";
 import type { Scenario } from "../run-seed.ts";
 import { drawDensePlan } from "../swarm-plan.ts";
+import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
 const SETTLE_MS_MAX = 120_000;
@@ -213,10 +214,29 @@ const unheardRemovals: Scenario = {
   },
 };
 
+const calmRemovals: Scenario = {
+  name: "calm-removals",
+  title: "The same without faults: no removal makes a write of a single key fail.",
+  run(make, seed) {
+    const replicas = [3, 3, 5][seed % 3]!;
+    const world = make({
+      ...UNDISTURBED,
+      network: { delayMs: 0.5, tailChance: 0.3, tailMsMax: 8 },
+      node: { replicas },
+    });
+    world.bootCluster(replicas + (seed % 2));
+    const callers = new Removers(world, "quorum");
+    world.run(6_000);
+    checkRemovals(world, callers, 3_000);
+    if (callers.failures.length > 0) throw new Violation("availability", callers.failures.join("\n"));
+  },
+};
+
 export const INVALIDATION_SCENARIOS: readonly Scenario[] = [
   removals,
   removalsInSettings,
   unheardRemovals,
+  calmRemovals,
   manyInvalidations,
   missedInvalidations,
   invalidatedLoads,
