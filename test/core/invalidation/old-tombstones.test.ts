@@ -3,12 +3,10 @@
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Pull } from "../../../src/core/messages/replicas.ts";
-import { answerPull } from "../../../src/core/repair/pull-handler.ts";
-import { SlotCopyJob } from "../../../src/core/repair/slot-copy-job.ts";
 import { tombstoneOf } from "../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
+import { pullSlot } from "../pull-slot.ts";
 
 const SOURCE = "b" as MemberId;
 const SLOT = slotOfKey(entry().key);
@@ -33,21 +31,8 @@ test.each([
   own.store.merge(SLOT, entry(), at(0).wallMs);
   own.store.invalidate({ tags: [], prefixes: [], taggedVersion: 0, retiredVersion });
   source.store.merge(SLOT, held, at(0).wallMs);
-  const job = {
-    ringId: own.ring.id,
-    slots: [SLOT],
-    candidates: () => [SOURCE],
-    needed: () => 1,
-    enough: () => 1,
-  };
-  const copy = new SlotCopyJob(
-    { ...own, isServing: () => false, lags() {}, isDead: () => false, copied() {} },
-    job,
-  );
 
-  copy.advance(at(0));
-  const [pull] = own.outbox.take().flatMap((effect) => (effect.kind === "send" ? effect.message : []));
-  copy.pulled(SOURCE, answerPull(pull as Pull, source, false), at(1));
+  const copy = pullSlot(SLOT, { own, source });
 
   expect([copy.entriesReceived, own.store.count(SLOT)]).toEqual([sent, 1 - sent]);
 });

@@ -250,26 +250,29 @@ test("a retry succeeds after its own write-back when two replicas are new and a 
 });
 
 test.each([
-  { writer: "the same client", opClient: 7 },
-  { writer: "another client", opClient: 8 },
-])("async increment is not applied again when $writer has overwritten its retry", ({ opClient }) => {
-  const trio = new Trio(hashes);
-  const key = trio.keyOf("a");
-  trio.isBehind = true;
-  trio.held.add("b").add("c");
-  const id = trio.write(key, INCREMENT, { ...FIRST, write: "async" });
-  const retried = { version: version(999), attempt: 2, number: 1, wasInSync: true };
-  for (const member of ["b", "c"]) {
-    trio.node(member).operations.record(7, 900, retried);
-    trio.put(member, counter(key, { value: new TextEncoder().encode("2"), origin: 2, opClient, opSeq: 901 }));
-  }
+  { writer: "the same client", opClient: 7, holders: ["a", "b", "c"] },
+  { writer: "the same client", opClient: 7, holders: ["b", "c"] },
+  { writer: "another client", opClient: 8, holders: ["b", "c"] },
+])(
+  "async increment is not applied again when $writer has overwritten its retry on $holders",
+  ({ opClient, holders }) => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a");
+    trio.isBehind = true;
+    trio.held.add("b").add("c");
+    const later = counter(key, { value: new TextEncoder().encode("2"), origin: 2, opClient, opSeq: 901 });
+    for (const member of holders) trio.put(member, later);
+    const id = trio.write(key, INCREMENT, { ...FIRST, write: "async" });
+    const retried = { version: version(999), attempt: 2, number: 1, wasInSync: true };
+    for (const member of ["b", "c"]) trio.node(member).operations.record(7, 900, retried);
 
-  for (const member of ["b", "c"]) trio.release(member);
-  trio.run(500);
+    for (const member of ["b", "c"]) trio.release(member);
+    trio.run(500);
 
-  expect(trio.reply(id)).toMatchObject({ outcome: 1 });
-  expect(texts(trio, key)).not.toContain("3");
-});
+    expect(trio.reply(id)).toMatchObject({ outcome: 1 });
+    expect(texts(trio, key)).not.toContain("3");
+  },
+);
 
 test.each([
   ["goes back to its client", "first", 5, "b", { code: "ERR_TIMEOUT", applied: "no", elsewhere: true }],
