@@ -47,6 +47,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "unforwarded-cutoffs": 10,
   "kept-async-writes": 2,
   "unchecked-loads": 3,
+  "unlisted-versions": 3,
   "stuck-outlived-ring": 2,
   "stuck-scaled-down": 2,
 };
