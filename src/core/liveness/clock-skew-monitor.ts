@@ -102,7 +102,8 @@ export class ClockSkewMonitor {
    * The correction for this node's clock in ms; `undefined` if unknown. Normally this is the median skew of
    * three or more clocks, because two clocks cannot show which one is wrong. One peer is enough if:
    * - The two clocks agree, and either the ring has two members or the wait for a third clock has timed out.
-   * - This node's clock jumped forward, and the peer agrees with the time before or after the jump.
+   * - This node's clock jumped forward, and the peer agrees with the time before or after the jump. In a
+   *   ring of two, a time in the first half of the jump will do: this node may also have been suspended.
    * - This node is starting in a ring of two. It takes the earlier time, which expires nothing too soon.
    */
   #measuredMs(): number | undefined {
@@ -114,8 +115,10 @@ export class ClockSkewMonitor {
     const skewsMs = heartbeats.skewsMs();
     const areTwoEnough = this.#ringSize() === 2 || (this.#hasWaited && !this.#isCompared);
     if (areTwoEnough && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
-    if (time.isLeapUnresolved)
-      return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
+    const isOldTime = (skewMs: number): boolean =>
+      isNear(skewMs, time.addedMs) ||
+      (this.#ringSize() === 2 && skewMs > time.addedMs && skewMs < time.addedMs / 2);
+    if (time.isLeapUnresolved) return skewsMs.find((skewMs) => isNear(skewMs, 0) || isOldTime(skewMs));
     const isStartingInPair = this.#ringSize() === 2 && !this.#isCompared && !this.#hasWaited;
     return isStartingInPair ? skewsMs.find((skewMs) => skewMs < 0) : undefined;
   }

@@ -253,6 +253,19 @@ describe("ClockSkewMonitor", () => {
       expect(time.at(leapt(200))).toEqual(at(200));
     });
 
+    test.each([
+      ["its peer's time", "a short suspension explains the difference", 1_200 - HOUR_MS, at(1_400)],
+      ["the new time", "its peer's is nearer to that", -1_200, leapt(200)],
+      ["the new time", "its peer's is before the old time", -1_200 - HOUR_MS, leapt(200)],
+    ])("takes %s in a ring of two when %s", (_result, _condition, skewMs, expected) => {
+      const { watch, measured, time } = afterLeap(2, 1);
+
+      measured.skewsMs = [skewMs];
+      for (let round = 0; round < 21; round++) watch.review();
+
+      expect(time.at(leapt(200)).wallMs).toBe(expected.wallMs);
+    });
+
     /** Returns a monitor whose clock has just jumped, in a two-node ring. The peer's clock has not jumped. */
     function afterLeapInPair() {
       const made = makeWatch(2);
