@@ -53,6 +53,12 @@ export const clockOfPair: Scenario = {
     world.startTransfers();
     world.run(2000);
     const victim = chance.pick(["n1", "n2"])!;
+    if (seed % 2 === 1) {
+      // The other node then shows neither the time from before the leap nor that after it.
+      const wake = world.sleep([victim], "paused");
+      world.run(1200);
+      wake();
+    }
     world.node(victim).loop.clock.jump(HOUR_MS);
     world.run(5000);
     if ((world.eventCounts.get("clockOff") ?? 0) === 0)
