@@ -106,7 +106,7 @@ export interface ReplicationOptions {
   readonly hintWindowMs: number;
   /** The most unacknowledged hints in flight to one replica. @default 64 */
   readonly hintsInFlightMax: number;
-  /** The most operation ids kept to deduplicate retries; the oldest are dropped. @default 250000 */
+  /** The most write records kept to deduplicate retries; the oldest are dropped. @default 250000 */
   readonly operationsMax: number;
   /** How many 250 ms heartbeats a peer may miss before its connection is dropped. @default 2 */
   readonly missedHeartbeatsMax: number;

@@ -55,12 +55,12 @@ import {
   RECOVERY,
   SAFETY,
   SNAPSHOTS,
-  STORED_VERSIONS,
   TAG_CHECKSUMS,
   TOPOLOGY_NEWS,
   TRANSACTIONS,
   TURNS,
   VERSION_QUERIES,
+  WRITE_HISTORIES,
   ZONE_GROUPS,
 } from "../core/messages/capabilities.ts";
 import { FAILURE_TEXT_MAX } from "../core/messages/limits.ts";
@@ -121,7 +121,7 @@ export const FORMATION = "formation";
 const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
   ["0.5", [ZONE_GROUPS, TAG_CHECKSUMS, HASH_ORDER, COUNTER_EXPIRY, HEADS]],
   ["0.6", [DATA_VERSIONS, FOLLOW_RULES]],
-  ["0.7", [VERSION_QUERIES, OWNER_HANDOVER, STORED_VERSIONS]],
+  ["0.7", [VERSION_QUERIES, OWNER_HANDOVER, WRITE_HISTORIES]],
 ]);
 
 /**
@@ -196,7 +196,7 @@ const CAPABILITY_BY_KIND = new Map<string, string | undefined>([
 /** The capability that a receiver needs for this message; `undefined` if every version understands it. */
 export function capabilityFor(message: Message): string | undefined {
   if (partOf(message.kind === "forward" ? message.request : message) !== undefined) return PATCHES;
-  if (message.kind === "promised" && message.storedVersions !== undefined) return STORED_VERSIONS;
+  if (message.kind === "promised" && message.history !== undefined) return WRITE_HISTORIES;
   if (message.kind !== "forward") return CAPABILITY_BY_KIND.get(message.kind);
   if (message.request.kind !== "write") return CAPABILITY_BY_KIND.get(message.request.kind);
   if (wantsExpiry(message.request.change)) return COUNTER_EXPIRY;

@@ -3,7 +3,7 @@
 
 import type { ErrorCode } from "../base/errors.ts";
 import type { AbsenceCause } from "../core/messages/eviction-notices.ts";
-import { MEMBERS_MAX } from "../core/messages/limits.ts";
+import { DECIDED_OPERATIONS_MAX, MEMBERS_MAX, STORED_VERSIONS_MAX } from "../core/messages/limits.ts";
 import type {
   DepartedBoot,
   Liveness,
@@ -23,6 +23,7 @@ import type {
   Replicate,
   ReplicateStatus,
   SlotDigest,
+  WriteHistory,
 } from "../core/messages/replicas.ts";
 import type { TopologyMember } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
@@ -261,6 +262,13 @@ export const operation = { opClient: count, opSeq: count, attempt: uint32 };
 export const decidedOperation = struct<DecidedOperation>({ ...operation, number: finite });
 export const repeatedOperation = struct<RepeatedOperation>(operation);
 export const rememberedOperation = struct<RememberedOperation>({ version: count, number: finite });
+
+export const writeHistory = struct<WriteHistory>({
+  writes: list(list(rememberedOperation, STORED_VERSIONS_MAX), 1 + DECIDED_OPERATIONS_MAX),
+  sinceVersion: count,
+  copiedVersion: count,
+  previousRingId: ringIdOrNone,
+});
 
 export const heldVersion = struct<HeldVersion>({
   version: count,

@@ -30,7 +30,6 @@ import {
   SCAN_KEYS_MAX,
   SETTLED_KEYS_MAX,
   SLOTS_MAX,
-  STORED_VERSIONS_MAX,
 } from "../core/messages/limits.ts";
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
@@ -98,6 +97,7 @@ import {
   updates,
   want,
   weight,
+  writeHistory,
   writeMode,
 } from "./message-part-codecs.ts";
 
@@ -143,12 +143,7 @@ function schema<K extends Message["kind"]>(
   fields: Fields<
     Omit<
       MessageOf<K>,
-      | "kind"
-      | "select"
-      | "patch"
-      | "invalidated"
-      | "storedVersions"
-      | (K extends "written" ? "expiresAt" : never)
+      "kind" | "select" | "patch" | "invalidated" | "history" | (K extends "written" ? "expiresAt" : never)
     >
   >,
   isConsistent: (message: MessageOf<K>) => boolean = () => true,
@@ -523,7 +518,7 @@ const EXTENDED: Readonly<Record<string, Schema<Message>>> = {
   promise: extended(PEER.promise, 107, ["select", bytes]),
   written: extended(REPLIES.written, 108, ["expiresAt", millis]),
   followed: extended(REPLIES.followed, 109, ["invalidated", invalidatedNames]),
-  promised: extended(PEER.promised, 103, ["storedVersions", list(count, STORED_VERSIONS_MAX)]),
+  promised: extended(PEER.promised, 103, ["history", writeHistory]),
 };
 const BY_CODE: (Schema<Message> | undefined)[] = [];
 for (const each of [...Object.values(BY_KIND), ...Object.values(EXTENDED)]) BY_CODE[each.code] = each;
@@ -547,7 +542,7 @@ export function partOf(message: Message): Uint8Array | undefined {
 /** The value of the field that {@link EXTENDED} adds to the message, if it has one. */
 function extensionOf(message: Message): unknown {
   if (message.kind === "written") return message.expiresAt;
-  if (message.kind === "promised") return message.storedVersions;
+  if (message.kind === "promised") return message.history;
   return message.kind === "followed" ? message.invalidated : partOf(message);
 }
 

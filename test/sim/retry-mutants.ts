@@ -6,7 +6,7 @@ import { disableFailover } from "../support/no-failover.ts";
 import type { Control } from "./controls.ts";
 import type { NodeFactory } from "./node-process.ts";
 import { changingMessages } from "./purge-mutants.ts";
-import { createCoreClient } from "./subjects.ts";
+import { createCoreClient, createCoreNode } from "./subjects.ts";
 import type { ClientFactory } from "./world.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
@@ -34,6 +34,12 @@ class NeverFinal extends WrappedNode {
       );
   }
 }
+
+/** Returns a broken node whose store lists no recent versions when a slot has been copied. */
+const forgettingCopies: NodeFactory = (options, ports, now) => {
+  ports.store.versionsAbove = () => [];
+  return createCoreNode(options, ports, now);
+};
 
 const withoutFailover: ClientFactory = (spec) => {
   const client = createCoreClient(spec);
@@ -71,12 +77,19 @@ export const RETRY_MUTANTS: readonly Control[] = [
     overrides: {
       createNode: changingMessages((sent) => {
         if (sent.kind !== "promised") return sent;
-        const { storedVersions: _, ...unlisted } = sent;
+        const { history: _, ...unlisted } = sent;
         return unlisted;
       }),
     },
     scenario: "calm-removals",
     catches: ["availability"],
+  },
+  {
+    name: "forgotten-copies",
+    title: "a new replica denies a retried write that it has copied",
+    overrides: { createNode: forgettingCopies },
+    scenario: "contended-ring-changes",
+    catches: ["applied once", "changes are linearizable"],
   },
   {
     name: "ageless-increments",

@@ -495,9 +495,11 @@ test("a promise gets its own wire number and capability when it lists stored ver
   } as const;
   const rest = { refusedBy: 0, floor: 0, operations: [], others: [], isPlain: false, wasAboveHeld: true };
   const plain = { kind: "promised", ...read, known: { version: 8, outcome: 0 }, ...rest } as const;
-  const message = { ...plain, storedVersions: [8, 7] };
+  const writes = [[{ version: 8, number: 41 }], []];
+  const history = { writes, sinceVersion: 5, copiedVersion: 7, previousRingId: "" } as const;
+  const message = { ...plain, history };
 
-  expect(packMessage(message)).toEqual([103, ...packMessage(plain).slice(1), [8, 7]]);
-  expect(capabilityFor(message)).toBe("stored-versions");
+  expect(packMessage(message)).toEqual([103, ...packMessage(plain).slice(1), [[[[8, 41]], []], 5, 7, ""]]);
+  expect(capabilityFor(message)).toBe("write-histories");
   expect(decodeFrame(encodeFrame([message]), FROM_PEER)).toEqual({ ok: true, messages: [message] });
 });

@@ -28,6 +28,7 @@
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
 import { slotsWith } from "../ring/slots-with.ts";
+import { CopiedVersions } from "./copied-versions.ts";
 
 const NONE = 0;
 const IN_SYNC = 1;
@@ -58,6 +59,8 @@ export class SlotStates {
   #lostCount = 0;
   #isShrinking = false;
 
+  /** Covers the slots that were copied under the current ring. */
+  readonly copiedVersions = new CopiedVersions();
   /** When this node adopted the current ring, in monotonic time. Set by the caller of {@link adopt}. */
   adoptedMs = Number.POSITIVE_INFINITY;
   /** When this node first saw that all members had adopted the current ring and copied their slots. */
@@ -212,6 +215,7 @@ export class SlotStates {
   adopt(ring: Ring, self: MemberId, isFounding: boolean, isChange = false): readonly Slot[] {
     const added: Slot[] = [];
     this.settledMs = Number.POSITIVE_INFINITY;
+    this.copiedVersions.clear();
     this.#gainedCount = 0;
     this.#lostCount = 0;
     const [states, places] = [this.#states, ring.placesOf(self)];

@@ -111,8 +111,8 @@ export const VERSION_QUERIES = "version-queries";
 /** The node hands `async` writes over to a new first replica (`coordinator/owner-handover.ts`). */
 export const OWNER_HANDOVER = "owner-handover";
 
-/** The node accepts Paxos promises that list a write's versions (`quorum/detect-applied-retry.ts`). */
-export const STORED_VERSIONS = "stored-versions";
+/** The node sends and accepts Paxos promises with a history (`quorum/outcome-from-histories.ts`). */
+export const WRITE_HISTORIES = "write-histories";
 
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes

@@ -171,8 +171,19 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
    * It then got any newer entry only after the call began (`isReplaced` in `detect-applied-retry.ts`).
    */
   readonly wasAboveHeld: boolean;
-  /** All versions under which this replica has stored the `known` write, if its records are complete. */
-  readonly storedVersions?: readonly number[] | undefined;
+  /** Set if the request is about retried writes, and the replica's records of them are complete. */
+  readonly history?: WriteHistory | undefined;
+}
+
+/** All that a replica has stored of a prepare request's writes (`quorum/outcome-from-histories.ts`). */
+export interface WriteHistory {
+  /** For the request's first write, then for its `others`: one record for each version stored. */
+  readonly writes: readonly (readonly RememberedOperation[])[];
+  /** If the replica copied the slot after the writes began, it knows only versions above this one. Else 0. */
+  readonly sinceVersion: number;
+  /** The key's version at the end of that copy, if it is above `sinceVersion`. Otherwise 0. */
+  readonly copiedVersion: number;
+  readonly previousRingId: RingId | "";
 }
 
 /** A client operation that was applied as part of a batch, with the result to return if it is retried. */

@@ -21,7 +21,7 @@ import type { SafeToStopCheck } from "../lifecycle/safe-to-stop-check.ts";
 import type { SnapshotRestoreState } from "../lifecycle/snapshot-restore-state.ts";
 import { type Heartbeats, LONG_STALL_MS } from "../liveness/heartbeats.ts";
 import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
-import { STORED_VERSIONS } from "../messages/capabilities.ts";
+import { WRITE_HISTORIES } from "../messages/capabilities.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
@@ -236,7 +236,7 @@ export class PeerDispatcher {
         return;
       case "promise": {
         clients.noteServed(now);
-        const reply = acceptor.promise(message, now, cluster.can(from, STORED_VERSIONS));
+        const reply = acceptor.promise(message, now, cluster.can(from, WRITE_HISTORIES));
         if (reply.status !== "ok") this.#syncIfOtherRing(from, message.ringId, realNow);
         cutoffs.forward(from, now, { slot: slotOfKey(message.key), key: message.key });
         invalidationSync.sendRulesOf(from, message.key, reply.entry);

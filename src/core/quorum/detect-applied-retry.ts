@@ -12,8 +12,8 @@
 // 5. Otherwise the outcome is unknown. All replicas are asked; if that does not help, the caller gets
 //    "maybe".
 //
-// Each new proposal and each write-back gives the operation another version. Replicas list all that they have
-// stored, so case 2 or 3 applies whenever all of them answer from complete records.
+// Cases 2 and 3 are decided from the replicas' histories (`outcome-from-histories.ts`). Where some are
+// missing, as from an earlier release, the last version that each replica recorded may still be enough.
 
 import type { MemberId } from "../../base/ids.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
@@ -21,14 +21,9 @@ import type { DecidedOperation, RepeatedOperation } from "../messages/replicas.t
 import type { Entry } from "../messages/values.ts";
 import { rememberedOfAny } from "../replica/paxos-acceptor.ts";
 import { isSameVersion, isWrittenBy } from "../store/entry.ts";
+import { type KeyReplicas, outcomeFromHistories, type RetryOutcome } from "./outcome-from-histories.ts";
 import type { Answer, ReadRoundSuccess } from "./read-round.ts";
 import type { WriteBacks } from "./write-backs.ts";
-
-/**
- * What became of a retried write: the results that replicas recorded if it was applied, "cannotTell" if that
- * is unknown, or `undefined` if it was not applied and its earlier attempts can no longer succeed.
- */
-export type RetryOutcome = readonly number[] | undefined | "cannotTell";
 
 /** Whether the retried write is known to have taken effect. */
 export function wasApplied(outcome: RetryOutcome): boolean {
@@ -37,12 +32,9 @@ export function wasApplied(outcome: RetryOutcome): boolean {
 
 export type OperationId = Pick<Entry, "opClient" | "opSeq">;
 
-export interface RetryContext {
+export interface RetryContext extends KeyReplicas {
   /** The client writes that make up the key's newest version, if that version is a batch of writes. */
   readonly operations: readonly DecidedOperation[];
-  readonly replicas: number;
-  /** The key's preference list under the previous ring. */
-  readonly previousList: readonly MemberId[];
   /** The other replicas, current and previous, that may have sent this node data since the write began. */
   readonly senders: readonly MemberId[];
   /** Whether the write began after the last ring change finished, so only current replicas can hold it. */
@@ -55,19 +47,29 @@ export function retryOutcomeOf(
   asked: RepeatedOperation,
   index: number,
   result: ReadRoundSuccess,
-  { operations, replicas, previousList, senders, isOfThisRing, writeBacks }: RetryContext,
+  context: RetryContext,
 ): RetryOutcome {
+  const { operations, replicas, previousList, senders, isOfThisRing, writeBacks } = context;
   const { answers, newest, formers } = index === 0 ? result : aboutOther(result, index - 1);
   const remembered = recordedResults([...answers, ...formers], asked);
   const inNewest = operations.find((each) => isWrittenBy(each, asked));
   if (isWrittenBy(newest, asked) || inNewest !== undefined) return [inNewest?.number ?? 0, ...remembered];
+  const refilling = answers.filter(
+    ({ member, reply }) =>
+      !reply.counts && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
+  ).length;
+  const outcome = outcomeFromHistories(index, result, context, refilling);
+  if (outcome !== "cannotTell") return outcome;
+
   const inSync = answers.filter(({ reply }) => reply.counts);
+  // A new replica's record may be of a proposal that it copied and replaced before it was in sync.
+  const established = inSync.filter(({ reply }) => !reply.isNewcomer);
   const before = [...inSync, ...formers].filter(
     ({ member, reply }) => reply.counts && previousList.includes(member),
   );
   const isDoneBefore =
     formers.length > 0 && mostWithOneVersion(before, asked) >= majorityOf(previousList.length);
-  if (isDoneBefore || mostWithOneVersion(inSync, asked) >= majorityOf(replicas)) return remembered;
+  if (isDoneBefore || mostWithOneVersion(established, asked) >= majorityOf(replicas)) return remembered;
   // A replica that gained the slot in a ring change keeps no record of the writes that it copied. It may have
   // copied this write from a previous replica that did not answer, and a later write may have built on it.
   // That is ruled out if this node is the new replica, and all its senders have answered and kept records.
@@ -79,31 +81,16 @@ export function retryOutcomeOf(
     !isUnchangedSinceMove(newest, formers, writeBacks);
   if (remembered.length === 0 && !mayBeCopied && inSync.length >= sourcesNeeded(replicas)) return undefined;
 
-  const witnesses = inSync.filter((answer) => reportsAllVersions(answer, asked));
-  const denials = witnesses.length - mostWithOneVersion(witnesses, asked);
-  const refilling = answers.filter(
-    ({ member, reply }) =>
-      !reply.counts && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
-  ).length;
+  const denials = established.filter((answer) => !knowsOperation(answer, asked)).length;
   return denials + refilling >= sourcesNeeded(replicas) ? undefined : "cannotTell";
 }
 
-/** Whether the replica has stored the operation under no other versions than those that it reports. */
-function reportsAllVersions(answer: Answer, operation: OperationId): boolean {
-  if (answer.reply.isNewcomer) return false;
-  return !knowsOperation(answer, operation) || listedVersionsOf(answer) !== undefined;
-}
-
-/** The largest number of these replicas that have stored the operation under the same version. */
+/** The largest number of these replicas that last stored the operation under the same version. */
 function mostWithOneVersion(answers: readonly Answer[], operation: OperationId): number {
   const versions = answers
     .filter((answer) => knowsOperation(answer, operation))
-    .flatMap((answer) => [...new Set(listedVersionsOf(answer)).add(versionOf(answer.reply, operation))]);
+    .map(({ reply }) => versionOf(reply, operation));
   return Math.max(0, ...versions.map((version) => versions.filter((other) => other === version).length));
-}
-
-function listedVersionsOf({ reply }: Answer): readonly number[] | undefined {
-  return reply.kind === "promised" ? reply.storedVersions : undefined;
 }
 
 /**
@@ -157,7 +144,7 @@ export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: 
 
 /**
  * Extracts the replicas' answers about one write of a retried batch. `index` 0 is the batch's second write.
- * Replicas of the previous ring are left out, because they are asked only about the first write.
+ * Replicas of the previous ring are left out, because only their histories cover that write.
  */
 function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
   const answers = result.answers.map(({ member, reply }) => {
@@ -166,7 +153,7 @@ function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
     const counts = reply.counts && !reply.isNewcomer && reply.others.length > 0;
     const known = version > 0 ? { version, outcome: number } : undefined;
     const isNewcomer = reply.isNewcomer && !reply.counts;
-    return { member, reply: { ...reply, counts, isNewcomer, known, storedVersions: undefined } };
+    return { member, reply: { ...reply, counts, isNewcomer, known } };
   });
   return { ...result, answers, formers: [] };
 }

@@ -32,11 +32,11 @@ import {
   isAnyStoredElsewhere,
   isReplaced,
   type OperationId,
-  type RetryOutcome,
   retryOutcomeOf,
   wasApplied,
 } from "./detect-applied-retry.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
+import type { RetryOutcome } from "./outcome-from-histories.ts";
 import { PurgeAwareRead } from "./purge-aware-read.ts";
 import { type Answer, holdersOf, type ReadRoundResult, type ReadRoundSuccess } from "./read-round.ts";
 import type { WriteBacks } from "./write-backs.ts";
@@ -192,6 +192,8 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     const [first, ...others] = asked?.operations ?? [];
     // Attempt 0 looks a write up without fencing it.
     for (const { opClient, opSeq } of unasked) others.push({ opClient, opSeq, attempt: 0 });
+    const isInconclusive = (result: ReadRoundSuccess): boolean =>
+      this.#retryOutcomesOf(result).includes("cannotTell");
     const request = {
       key,
       slot,
@@ -203,7 +205,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
       promise: { version: this.#version, origin, others },
       select: this.#wantsOutline ? OUTLINE : undefined,
       ...(asked === undefined ? {} : { wantsAll: true, givesWay: this.#plan.hasWaiters }),
-      ...(asked === undefined || wantsAll ? {} : { othersWaitMs: LAST_REPLICA_WAIT_MS }),
+      ...(asked === undefined || wantsAll ? {} : { othersWaitMs: LAST_REPLICA_WAIT_MS, isInconclusive }),
     } as const;
     const plan = { request, dead: this.#dead, isRepair: false };
     new PurgeAwareRead(this.#context, plan, (result, needsNewVersion, at) => {
@@ -228,30 +230,23 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
   #consider(result: ReadRoundSuccess, askedAll: boolean, now: Now): void {
     const { answers, isComplete } = result;
     for (const { reply } of answers) this.#cleared = Math.max(this.#cleared, reply.clearedVersion);
-    const newest = this.#dead.size === 0 ? result.newest : newestAlive(answers, this.#dead);
+    const newest = this.#newestOf(result);
     if (this.#mayBeOutline(newest) && !holdsValue(this.#context.store, this.#plan.slot, newest)) {
       this.#wantsOutline = false;
       this.#promise(now, askedAll);
       return;
     }
     const { view } = this.#context;
-    const { ring, previousRing } = view;
-    const list = ring?.preferenceList(this.#plan.slot) ?? [];
-    const previousList = previousRing?.preferenceList(this.#plan.slot) ?? [];
+    const list = view.ring?.preferenceList(this.#plan.slot) ?? [];
     const replicas = list.length;
     const holders = newest === undefined ? [] : holdersOf(newest, answers);
     const isHeld = holders.length >= majorityOf(replicas);
     const isUnchecked = !view.allSupport(PURGES);
     const isForgotten = isUnchecked && newest !== undefined && !isHeld && mayBeForgotten(newest, answers);
     const operations = operationsIn(newest, answers);
-    const { asked, unasked = [], writeBacks } = this.#plan;
+    const { asked, unasked = [] } = this.#plan;
     this.#isRetriedElsewhere ||= isAnyStoredElsewhere(unasked, answers);
-    const isOfThisRing = (asked?.begunAt ?? BEGUN_UNKNOWN) > this.#context.slots.settledMs;
-    const senders = asked === undefined ? [] : this.#sendersSince(asked.begunAt, [...list, ...previousList]);
-    const retryContext = { operations, replicas, previousList, senders, isOfThisRing, writeBacks };
-    const retryOutcomes = (asked?.operations ?? []).map((each, index) =>
-      retryOutcomeOf(each, index, result, retryContext),
-    );
+    const retryOutcomes = this.#retryOutcomesOf(result);
     const isDivided = isForgotten || retryOutcomes.includes("cannotTell");
     const open =
       asked?.isPlain === true && retryOutcomes[0] === "cannotTell" ? asked.operations[0] : undefined;
@@ -261,11 +256,12 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
       open !== undefined &&
       now.monoMs - (asked?.begunAt ?? BEGUN_UNKNOWN) < LATER_WRITE_MS_MAX &&
       wasAboveHeld;
-    this.#isWitnessLost = isDivided && isOfThisRing && !mayBeReplaced && this.#haveOthersEnded(list, answers);
+    this.#isWitnessLost =
+      isDivided && this.#isOfThisRing() && !mayBeReplaced && this.#haveOthersEnded(list, answers);
     mark("unknown outcome given up", this.#isWitnessLost && open !== undefined && wasAboveHeld);
     const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
     const needsNewVersion = this.#needsNewVersion || newest?.version === this.#plan.rejectedVersion;
-    if (isDivided && isAnyToAsk && !askedAll) this.#promise(now, true);
+    if (isForgotten && isAnyToAsk && !askedAll) this.#promise(now, true);
     else if (newest === undefined || isForgotten)
       this.#agreed({ entry: undefined, operations: [], retryOutcomes }, now);
     else if (open !== undefined && isReplaced(newest, answers, replicas))
@@ -273,6 +269,32 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     else if (isHeld && !needsNewVersion && this.#dead.size === 0)
       this.#agreeWithFirst({ entry: newest, operations, retryOutcomes }, answers, now);
     else this.#storeAgain(newest, operations, retryOutcomes, now);
+  }
+
+  #newestOf({ newest, answers }: ReadRoundSuccess): Entry | undefined {
+    return this.#dead.size === 0 ? newest : newestAlive(answers, this.#dead);
+  }
+
+  #isOfThisRing(): boolean {
+    return (this.#plan.asked?.begunAt ?? BEGUN_UNKNOWN) > this.#context.slots.settledMs;
+  }
+
+  #retryOutcomesOf(result: ReadRoundSuccess): readonly RetryOutcome[] {
+    const { asked, slot, writeBacks } = this.#plan;
+    if (asked === undefined) return [];
+    const { ring, previousRing } = this.#context.view;
+    const list = ring?.preferenceList(slot) ?? [];
+    const previousList = previousRing?.preferenceList(slot) ?? [];
+    const context = {
+      operations: operationsIn(this.#newestOf(result), result.answers),
+      replicas: list.length,
+      previousList,
+      previousRingId: previousRing?.id,
+      senders: this.#sendersSince(asked.begunAt, [...list, ...previousList]),
+      isOfThisRing: this.#isOfThisRing(),
+      writeBacks,
+    };
+    return asked.operations.map((each, index) => retryOutcomeOf(each, index, result, context));
   }
 
   /**

@@ -25,6 +25,7 @@
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
+import { WRITE_HISTORIES } from "../messages/capabilities.ts";
 import type { PromiseReply, PromiseRequest, ReadReplicaReply } from "../messages/replicas.ts";
 import { NO_CLIENT, TRY_AGAIN } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
@@ -75,6 +76,8 @@ export interface ReadRoundRequest {
   readonly wantsAll?: boolean;
   /** With `wantsAll`: the longest wait for all replicas, in milliseconds. @default the replica timeout */
   readonly othersWaitMs?: number;
+  /** Whether the answers so far are not enough, so that the other replicas get the whole replica timeout. */
+  readonly isInconclusive?: (result: ReadRoundSuccess) => boolean;
   /**
    * Whether to fail early when a majority has answered but cannot tell if the retried write was applied.
    * Otherwise the read waits for more replicas until its deadline.
@@ -99,7 +102,7 @@ export type ReadRoundResult =
       readonly newest: Entry | undefined;
       /**
        * The answers of the key's previous replicas, which lost it in the last ring change. They are asked
-       * only if that change also added replicas.
+       * only about a retried write that may have begun before that change ended.
        */
       readonly formers: readonly Answer[];
       /** Whether every replica of the key answered, in sync or not. */
@@ -230,9 +233,12 @@ export class ReadRound implements Task {
 
   /** For a retried write whose slot has just moved, also asks the slot's replicas under the previous ring. */
   #askFormers(now: Now): void {
-    const { view } = this.#context;
-    if (this.#request.opClient === NO_CLIENT || view.previousRing === undefined) return;
-    if (![...this.#answers.values()].some(({ isNewcomer, counts }) => isNewcomer && counts)) return;
+    const { view, slots } = this.#context;
+    const { opClient, promise, begunAt } = this.#request;
+    if (opClient === NO_CLIENT || view.previousRing === undefined) return;
+    // Asking only after a new replica has answered costs a round trip, for which a key's whole queue waits.
+    const isExpected = promise !== undefined && begunAt <= slots.settledMs;
+    if (!isExpected && ![...this.#answers.values()].some((each) => each.isNewcomer && each.counts)) return;
     for (const member of this.#previousList) {
       const isAsked = this.#waiting.has(member) || this.#formerAnswers.has(member);
       if (isAsked || this.#list.includes(member) || !view.isUsable(member)) continue;
@@ -251,10 +257,9 @@ export class ReadRound implements Task {
     const part = select && { select };
     const whole = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
     const message = part === undefined ? whole : { ...whole, ...part };
-    // A member that is no longer a replica of the key accepts no writes, so it is not asked for a Paxos
-    // promise.
+    // A former replica accepts no writes, so it gets a prepare request only for the sake of its history.
     const promising =
-      promise === undefined || isFormer
+      promise === undefined || (isFormer && !view.can(member, WRITE_HISTORIES))
         ? undefined
         : ({
             kind: "promise",
@@ -306,32 +311,31 @@ export class ReadRound implements Task {
       ({ member, reply }) => reply.counts && !this.#request.except?.has(member),
     );
     const counted = this.#countOf(counting);
-    const untilMs = this.#waitForOthersUntilMs(answers);
+    const hasSpare = this.#waiting.size > 0 && counted >= majorityOf(this.#list.length);
+    const untilMs = hasSpare ? this.#waitForOthersUntilMs(answers) : Number.NEGATIVE_INFINITY;
     if (this.#list.length > 0 && this.#isEnough(counted, counting.length, untilMs, now)) {
-      this.#finish(
-        {
-          status: "ok",
-          answers,
-          newest: this.#newestOf(answers),
-          formers: this.#formers(),
-          isComplete: answers.length === this.#list.length,
-        },
-        now,
-      );
+      this.#finish(this.#resultOf(answers), now);
       return;
     }
     const mayReachQuorum = counted + this.#waiting.size >= majorityOf(this.#list.length);
-    const isUnrecallable = !mayReachQuorum && answers.length >= majorityOf(this.#list.length);
+    // A replica that refused the request has another ring, and will soon answer.
+    const isAnyRefusal = answers.length < this.#answers.size;
+    const isUnrecallable =
+      !mayReachQuorum && !isAnyRefusal && answers.length >= majorityOf(this.#list.length);
     if (isUnrecallable && this.#request.givesWay?.() === true) {
       this.#finish({ status: "noQuorum" }, now);
       return;
     }
-    const isSettling = now.monoMs < untilMs && counted >= majorityOf(this.#list.length);
-    const silentMs = isSettling ? Math.min(untilMs, this.#silentAtMs()) : this.#silentAtMs();
+    const silentMs = now.monoMs < untilMs ? Math.min(untilMs, this.#silentAtMs()) : this.#silentAtMs();
     const nextMs = mayReachQuorum ? silentMs : now.monoMs + askAgainMs(this.#rounds);
     const mayEndAlone = this.#request.mode === "degraded" && now.monoMs < this.#aloneAtMs();
     const latestMs = mayEndAlone ? this.#aloneAtMs() : this.#request.deadlineMs;
     this.#context.wake(this, Math.min(Math.max(nextMs, now.monoMs + 1), latestMs));
+  }
+
+  #resultOf(answers: readonly Answer[]): ReadRoundSuccess {
+    const isComplete = answers.length === this.#list.length;
+    return { status: "ok", answers, newest: this.#newestOf(answers), formers: this.#formers(), isComplete };
   }
 
   /** The newest entry, or its tombstone if its holder has missed an invalidation or a clear. */
@@ -357,6 +361,7 @@ export class ReadRound implements Task {
 
   /** The time until which the read waits for the remaining replicas after a majority has answered. */
   #waitForOthersUntilMs(answers: readonly Answer[]): number {
+    if (this.#request.isInconclusive?.(this.#resultOf(answers))) return this.#startedMs + this.#timeoutMs;
     if (this.#request.wantsAll === true) return this.#settleMs;
     const isAnyWithout = answers.some(({ reply }) => reply.entry === undefined);
     const isDivided = this.#request.mode === "degraded" && isAnyWithout && newestOf(answers) !== undefined;

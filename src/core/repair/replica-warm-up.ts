@@ -106,6 +106,7 @@ export class ReplicaWarmUp {
 
   advance(now: Now): void {
     const { slots, view } = this.#parts;
+    slots.copiedVersions.expire(now);
     const isDue = slots.warmingCount > 0 && now.monoMs >= this.#fromMs;
     this.#isLeftAwaited = now.monoMs < this.#leftUntilMs;
     if (this.copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
@@ -182,11 +183,20 @@ export class ReplicaWarmUp {
         const isVouched =
           canVouch({ trusted: copied, replicas: previous.copies }) ||
           (this.#parts.loaded?.isFullRestart !== true && !this.#isQuorumLost(slot, ring, sources - copied));
+        if (isVouched && slots.isGained(slot) && this.#hasCopiedAllStaying(slot, ring))
+          slots.copiedVersions.add(slot, this.#parts.store, at);
         if (!isVouched && this.#hasSnapshots()) this.#unsourcedSlots.push(slot);
         else this.#settle(slot, { isVouched, copies: copied }, at);
       },
     });
     this.copy.advance(now);
+  }
+
+  /** If not, another replica may hold a newer proposal, which can still win over the copied version. */
+  #hasCopiedAllStaying(slot: Slot, ring: Ring): boolean {
+    return (this.#holders.previous ?? ring)
+      .preferenceList(slot)
+      .every((member) => !ring.isReplica(slot, member) || this.copy?.hasCopied(slot, member) === true);
   }
 
   /**

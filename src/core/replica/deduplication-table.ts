@@ -24,7 +24,7 @@
 
 import { mix32 } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import type { DecidedOperation } from "../messages/replicas.ts";
+import type { DecidedOperation, RememberedOperation } from "../messages/replicas.ts";
 import { BEGUN_UNKNOWN, NO_CLIENT } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 
@@ -151,15 +151,16 @@ export class DeduplicationTable {
     };
   }
 
-  /** The versions under which the operation was stored here, from the last to the first. */
-  versionsOf(client: number, seq: number): readonly number[] {
-    const versions: number[] = [];
+  /** The versions under which the operation was stored here, with their results, from last to first. */
+  recordsOf(client: number, seq: number): readonly RememberedOperation[] {
+    const records: RememberedOperation[] = [];
     let record = this.#find(client, seq);
     while (record !== NONE) {
-      if (!this.#isStoredAs(record, 0)) versions.push(Math.abs(this.#doubles[record * DOUBLES + VERSION]!));
+      const version = Math.abs(this.#doubles[record * DOUBLES + VERSION]!);
+      if (version > 0) records.push({ version, number: this.#doubles[record * DOUBLES + NUMBER]! });
       record = this.#find(client, seq, this.#previousOf(record));
     }
-    return versions;
+    return records;
   }
 
   /** The flags that record how the write reached this replica; 0 unless it was stored under `version`. */

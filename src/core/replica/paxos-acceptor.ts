@@ -24,8 +24,15 @@ import type {
   RememberedOperation,
   ReplicateReply,
   ReplicateStatus,
+  WriteHistory,
 } from "../messages/replicas.ts";
-import { NO_CLIENT, NO_DEADLINE, REFUSED, TRY_AGAIN } from "../messages/special-values.ts";
+import {
+  BEGUN_BEFORE_START,
+  NO_CLIENT,
+  NO_DEADLINE,
+  REFUSED,
+  TRY_AGAIN,
+} from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { isFromLoader, LOCK_KEPT_MS } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -61,23 +68,23 @@ export class PaxosAcceptor {
    * Prepare phase: promises the version unless one at least as new is held or promised. The reply carries the
    * held entry in either case.
    *
-   * @param listsVersions Whether the proposer's release can read `storedVersions`.
+   * @param readsHistory Whether the proposer's release can read the reply's `history`.
    */
-  promise(request: PromiseRequest, now: Now, listsVersions = true): PromiseReply {
+  promise(request: PromiseRequest, now: Now, readsHistory = true): PromiseReply {
     const { store, promises, clock, clockSkewMsMax: skewMsMax } = this.#parts;
     const read = this.#replica.readStored({ ...request, kind: "read" });
     const { key, version, origin } = request;
     const slot = slotOfKey(key);
     const floor = store.floor(slot);
-    const others = read.status === "ok" ? this.#rememberedOf(request, slot) : NONE;
+    const others = read.status === "ok" || read.counts ? this.#rememberedOf(request, slot) : NONE;
     const flags = this.#flagsOf(request, read.entry);
-    const storedVersions = listsVersions && read.known && this.#storedVersionsOf(request, slot);
+    const history = readsHistory && read.counts && this.#historyOf(request, slot);
     const reply = {
       refusedBy: 0,
       floor,
       operations: NONE,
       others,
-      ...(storedVersions && { storedVersions }),
+      ...(history && { history }),
       ...flags,
       ...read,
       kind: "promised",
@@ -114,24 +121,26 @@ export class PaxosAcceptor {
    */
   #rememberedOf({ others, begunAt }: PromiseRequest, slot: Slot): readonly RememberedOperation[] {
     if (others.length === 0) return NONE;
-    const { operations } = this.#parts;
+    const { operations, slots } = this.#parts;
     for (const { opClient, opSeq, attempt } of others) operations.fence(opClient, opSeq, attempt);
-    if (!this.#hasAllRecordsSince(slot, begunAt)) return NONE;
+    if (!slots.isInSyncSince(slot, begunAt) || !operations.isCompleteSince(slot, begunAt)) return NONE;
     return others.map(({ opClient, opSeq }) => {
       const { version, number } = operations.find(opClient, opSeq);
       return { version, number };
     });
   }
 
-  #storedVersionsOf({ opClient, opSeq, begunAt }: PromiseRequest, slot: Slot): readonly number[] | undefined {
-    if (!this.#hasAllRecordsSince(slot, begunAt)) return undefined;
-    const versions = this.#parts.operations.versionsOf(opClient, opSeq);
-    return versions.length <= STORED_VERSIONS_MAX ? versions : undefined;
-  }
-
-  #hasAllRecordsSince(slot: Slot, begunAt: number): boolean {
-    const { operations, slots } = this.#parts;
-    return slots.isInSyncSince(slot, begunAt) && operations.isCompleteSince(slot, begunAt);
+  #historyOf(request: PromiseRequest, slot: Slot): WriteHistory | undefined {
+    const { operations, slots, view } = this.#parts;
+    const { key, opClient, others, begunAt } = request;
+    if (opClient === NO_CLIENT || !operations.isCompleteSince(slot, begunAt)) return undefined;
+    const wasInSync = slots.isInSyncSince(slot, begunAt) || slots.wasInSyncUntilLost(slot, begunAt);
+    // An earlier process of this node may have been a replica, and its records are lost.
+    if (!wasInSync && begunAt <= BEGUN_BEFORE_START) return undefined;
+    const copy = wasInSync ? { sinceVersion: 0, copiedVersion: 0 } : slots.copiedVersions.of(slot, key);
+    const writes = [request, ...others].map((each) => operations.recordsOf(each.opClient, each.opSeq));
+    if (copy === undefined || writes.some(({ length }) => length > STORED_VERSIONS_MAX)) return undefined;
+    return { writes, ...copy, previousRingId: view.previousRing?.id ?? "" };
   }
 
   /** The client writes that make up a batched entry. Empty if it is no batch or the list was dropped. */

@@ -614,6 +614,15 @@ export class SegmentStore implements Store {
     }
   }
 
+  *versionsAbove(slot: Slot, above: number): Generator<readonly [string, number], void> {
+    for (const refs of this.#refsByTable(slot, undefined)) {
+      for (const ref of refs) {
+        const { version } = this.#recordTable.versionOf(ref);
+        if (version > above) yield [this.#recordTable.keyOf(ref), version];
+      }
+    }
+  }
+
   #asRead(head: EntryHead, ref: number): EntryHead {
     if (head.size === undefined || head.format !== VALUE_FORMAT.msgpack) return head;
     const { format, value } = this.#recordTable.valuePrefixOf(ref);

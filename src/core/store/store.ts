@@ -319,6 +319,8 @@ export interface Store {
    * becomes stale, and a negative-cache entry has no `size`.
    */
   heads(slot: Slot, after?: WalkPosition): Iterable<EntryHead>;
+  /** The keys and versions of the slot's entries that are newer than `version`. Decodes no other entry. */
+  versionsAbove?(slot: Slot, version: number): Iterable<readonly [key: string, version: number]>;
   /** The number of values in the slot. */
   count(slot: Slot): number;
   /** The number of values in a numbered database: in one hash slot, or in all. Constant cost. */

@@ -5,7 +5,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { ReadReplicaReply } from "../../../src/core/messages/replicas.ts";
 import { type Answer, newestOf } from "../../../src/core/quorum/read-round.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { LAST_REPLICA_WAIT_MS } from "../../../src/core/shared/failover-timing.ts";
+import { LAST_REPLICA_WAIT_MS, REPLICA_TIMEOUT_MS } from "../../../src/core/shared/failover-timing.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, type FixtureOptions, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
@@ -313,17 +313,18 @@ describe("ReadRound", () => {
 
       trio.coordinator.ringChanged(trio.now);
       trio.release("c");
-      trio.run(100);
+      trio.run(REPLICA_TIMEOUT_MS); // b, which might settle the outcome, stays silent
 
       expect(trio.sent.some(({ to }) => to === "a")).toBe(false);
       expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
     });
 
     test.each(ENGINES)(
-      "asks no former replica if no replica is new to the write (Paxos: $hasPaxos)",
+      "asks no former replica if the write began after the ring change had ended (Paxos: $hasPaxos)",
       ({ hasPaxos, kind }) => {
         const { trio, key } = changedRing({ hasPaxos });
         trio.a.change.peersAheadMs = 0;
+        trio.a.slots.settledMs = 940;
 
         trio.write(key, setTo("again"), { ...again, begunAt: 950 });
 

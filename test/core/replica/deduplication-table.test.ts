@@ -97,7 +97,10 @@ describe("DeduplicationTable against an array", () => {
             for (let seq = 1; seq <= 60; seq++) {
               const records = model.filter(({ key }) => key === `${client}:${seq}`).map(({ known }) => known);
               expect(table.find(client, seq)).toEqual(records[0] ?? nothing);
-              expect(table.versionsOf(client, seq)).toEqual(records.flatMap(({ version }) => version || []));
+              const stored = records.flatMap(({ version, number }) =>
+                version > 0 ? { version, number } : [],
+              );
+              expect(table.recordsOf(client, seq)).toEqual(stored);
             }
           }
         },

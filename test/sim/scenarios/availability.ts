@@ -74,6 +74,30 @@ export const AVAILABILITY_SCENARIOS: readonly Scenario[] = [
       finish(world);
     },
   },
+  {
+    name: "contended-ring-changes",
+    title: "Nodes join and leave while three clients write the same keys: no call fails.",
+    run(make, seed) {
+      const chance = prngFor(seed, "scenario");
+      const world = make({ network: { delayMs: chance.pick([1, 3])!, tailChance: 0.1, tailMsMax: 30 } });
+      world.bootCluster(3);
+      for (const name of ["c1", "c2", "c3"]) world.startClient(name);
+      const weights = { get: 1, set: 2, delete: 1, increment: 4 };
+      world.startWorkload({ callers: 16, keys: 4, pauseMs: 20, timeoutMs: TIMEOUT_MS, weights });
+
+      for (const id of ["n4", "n5"].slice(chance.below(2))) world.startNode(id);
+      world.await("the joins", () => world.statuses.every(({ isReady }) => isReady), 30_000);
+      world.run(TIMEOUT_MS);
+      const leaver = chance.pick(world.running)!;
+      leaver.leave();
+      world.await("the leave", () => leaver.hasLeft, 30_000);
+
+      world.drainWorkloads();
+      const failed = world.history.operations.find(({ type }) => type !== "ok");
+      finish(world);
+      if (failed !== undefined) throw new Violation("availability", describeRecorded(failed));
+    },
+  },
 ];
 
 function serving(name: string, title: string, fault: Fault): Scenario {
