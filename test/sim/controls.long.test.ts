@@ -48,6 +48,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "kept-async-writes": 2,
   "unchecked-loads": 3,
   "unlisted-versions": 3,
+  "unlisted-copies": 8,
+  "empty-histories": 10,
   "stuck-outlived-ring": 2,
   "stuck-scaled-down": 2,
 };

@@ -82,32 +82,20 @@ export class Fleet {
   /** Restarts each node in turn, as soon as the previous one is ready. Returns the errors of all calls. */
   deploy(callsPerSecond: number): readonly string[] {
     const errors: string[] = [];
+    const run = (seconds: number) => errors.push(...this.run({ callsPerSecond, seconds }).errors);
+    const runUntil = (isDone: () => boolean): void => {
+      const untilMs = this.world.nowMs + STEP_MS_MAX;
+      while (!isDone() && this.world.nowMs < untilMs) run(0.025);
+      if (!isDone()) throw new Error(`The deploy is stuck:\n${this.world.describe()}`);
+    };
     for (const node of this.world.running) {
       node.shutDown(STEP_MS_MAX);
-      errors.push(...this.#runUntil(() => !node.isRunning, callsPerSecond));
-      errors.push(...this.run({ callsPerSecond, seconds: 1 }).errors);
+      runUntil(() => !node.isRunning);
+      run(1);
       this.world.restart(node.id);
-      errors.push(...this.#runUntil(() => node.status?.isReady === true, callsPerSecond));
+      runUntil(() => node.status?.isReady === true);
     }
-    return [...errors, ...this.run({ callsPerSecond, seconds: 2 }).errors];
-  }
-
-  /** Adds a node and removes it again. Returns the errors of all calls. */
-  joinAndLeave(callsPerSecond: number): readonly string[] {
-    const node = this.world.startNode(`n${this.world.nodes.size + 1}`);
-    const errors = this.#runUntil(() => node.status?.isReady === true, callsPerSecond);
-    errors.push(...this.run({ callsPerSecond, seconds: 2 }).errors);
-    node.leave();
-    errors.push(...this.#runUntil(() => node.hasLeft, callsPerSecond));
-    return [...errors, ...this.run({ callsPerSecond, seconds: 2 }).errors];
-  }
-
-  #runUntil(isDone: () => boolean, callsPerSecond: number): string[] {
-    const errors: string[] = [];
-    const untilMs = this.world.nowMs + STEP_MS_MAX;
-    while (!isDone() && this.world.nowMs < untilMs)
-      errors.push(...this.run({ callsPerSecond, seconds: 0.025 }).errors);
-    if (!isDone()) throw new Error(`The cluster is stuck:\n${this.world.describe()}`);
+    run(2);
     return errors;
   }
 

@@ -35,9 +35,9 @@ class NeverFinal extends WrappedNode {
   }
 }
 
-/** Returns a broken node whose store lists no recent versions when a slot has been copied. */
-const forgettingCopies: NodeFactory = (options, ports, now) => {
-  ports.store.versionsAbove = () => [];
+/** Returns a broken node whose store cannot list the recent versions of a copied slot. */
+const withoutCopiedVersions: NodeFactory = (options, ports, now) => {
+  Object.assign(ports.store, { versionsAbove: undefined });
   return createCoreNode(options, ports, now);
 };
 
@@ -85,9 +85,22 @@ export const RETRY_MUTANTS: readonly Control[] = [
     catches: ["availability"],
   },
   {
-    name: "forgotten-copies",
-    title: "a new replica denies a retried write that it has copied",
-    overrides: { createNode: forgettingCopies },
+    name: "unlisted-copies",
+    title: "a new replica does not report which version it copied",
+    overrides: { createNode: withoutCopiedVersions },
+    scenario: "contended-ring-changes",
+    catches: ["availability"],
+  },
+  {
+    name: "empty-histories",
+    title: "a replica's history omits the retried writes that it has stored",
+    overrides: {
+      createNode: changingMessages((sent) =>
+        sent.kind === "promised" && sent.history !== undefined
+          ? { ...sent, history: { ...sent.history, writes: sent.history.writes.map(() => []) } }
+          : sent,
+      ),
+    },
     scenario: "contended-ring-changes",
     catches: ["applied once", "changes are linearizable"],
   },
