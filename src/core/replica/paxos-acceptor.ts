@@ -71,7 +71,7 @@ export class PaxosAcceptor {
    * @param readsHistory Whether the proposer's release can read the reply's `history`.
    */
   promise(request: PromiseRequest, now: Now, readsHistory = true): PromiseReply {
-    const { store, promises, clock, clockSkewMsMax: skewMsMax } = this.#parts;
+    const { store, promises, purges, clock, clockSkewMsMax: skewMsMax } = this.#parts;
     const read = this.#replica.readStored({ ...request, kind: "read" });
     const { key, version, origin } = request;
     const slot = slotOfKey(key);
@@ -101,7 +101,10 @@ export class PaxosAcceptor {
     // A replica that is still copying the hash slot makes no Paxos promise. It is in no quorum, and a promise
     // could make it reject the data that it copies.
     if (reply.counts) promises.make(slot, key, { version, origin }, now.monoMs);
-    return { ...reply, operations: this.operationsOf(read.entry) };
+    // If only this replica stored a delete and has dropped its tombstone, the proposer must still write it
+    // back. Otherwise the others would remove the value without a record, and tell a retry that it never ran.
+    const entry = read.entry ?? (reply.counts ? purges.unconfirmedTombstone(slot, key) : undefined);
+    return { ...reply, entry, operations: this.operationsOf(entry) };
   }
 
   #flagsOf(

@@ -1,4 +1,4 @@
-// Retries of an increment that the replicas stored under several versions, before a clear removed them all.
+// Retries of writes whose entries the replicas no longer hold.
 
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
@@ -85,4 +85,20 @@ test.each([
   const trio = storing({ a: [], b: [1], c: Array.from({ length }, (_, index) => 2 + index) });
 
   expect(retryAfterClear(trio)).toMatchObject(expected);
+});
+
+test("a retried delete returns true when only one replica stored its tombstone, and has dropped it", () => {
+  const trio = new Trio(hashes, ["a", "b"], { replicas: 2 });
+  for (const { change } of trio.nodes.values()) change.hasPurgeLogs = true;
+  trio.put("a", entry({ version: version(1) }));
+  const tombstone = entry({ version: version(2), value: undefined, format: 0, ...OPERATION });
+  const { replica, ring, store, purges } = trio.node("b");
+  replica.replicate(replicateOf(tombstone, "client", { id: 1, ringId: ring.id }), SELF, trio.now);
+  store.discard(SLOT, "k");
+  purges.purged({ ...tombstone, slot: SLOT, hash: store.hashOf("k") }, tombstone);
+
+  const id = trio.write("k", { type: "delete" }, { ...OPERATION, attempt: 2 });
+  trio.run(500);
+
+  expect(trio.reply(id)).toMatchObject({ outcome: true });
 });
