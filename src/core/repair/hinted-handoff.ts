@@ -448,8 +448,9 @@ export class HintedHandoff {
     const hint = target.hints.get(sent.key);
     if (hint !== undefined) {
       hint.sentMs = Number.NEGATIVE_INFINITY;
-      // The target has a newer version than the hinted one, which this node may lack: start a read repair.
-      if (reply.status === "newer" && reply.heldVersion > sent.version) this.#parts.repair(sent.key, now);
+      // The target has a newer version or a later attempt, which this node may lack: start a read repair.
+      const isNewer = reply.status === "newer" && reply.heldVersion > sent.version;
+      if (isNewer || reply.status === "fenced") this.#parts.repair(sent.key, now);
       const isDone = reply.status !== "clock" && reply.status !== "late" && reply.status !== TRY_AGAIN;
       const held = this.#parts.store.head(hint.slot, hint.key);
       if (isDone && (held === undefined || Math.min(held.version, hint.version) <= sent.version)) {

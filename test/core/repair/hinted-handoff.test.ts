@@ -45,6 +45,21 @@ describe("HintedHandoff", () => {
     ]);
   });
 
+  test("replicated starts a read repair when the target has a later attempt of the hinted write", () => {
+    const { hints, usable, outbox, repaired } = withHints(["k"]);
+    usable.add(TARGET);
+    hints.replay(at(20));
+    const { id } = sent(outbox.take())[0]![1] as { id: number };
+
+    hints.replicated(
+      TARGET,
+      { kind: "replicated", id, status: "fenced", counts: true, heldVersion: 0 },
+      at(21),
+    );
+
+    expect(repaired).toEqual(["k"]);
+  });
+
   test("replay also sends the key to a replica that was added since the write", () => {
     const { hints, view, usable, outbox } = withHints(["k"]);
     Object.assign(view, { ring: makeFixture(hashes, ["a", "b", "d"]).ring });
