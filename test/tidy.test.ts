@@ -309,6 +309,8 @@ describe("The rules on exports, comments and types", () => {
     ['export type { B } from "./b.ts";', "re-exports"],
     ["export { b };", "re-exports"],
     ["class A { get #b() { return 1; } }", "private getter"],
+    ["const a = text.charCodeAt(0);", "code-units.ts"],
+    ["const a = text.codePointAt(0);", "code-units.ts"],
     ["let a: any;", "says any"],
     ["const a = b as any;", "says any"],
     ["const a: Array<any> = [];", "says any"],

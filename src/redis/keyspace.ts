@@ -15,6 +15,7 @@
 import type { MemberId } from "../base/ids.ts";
 import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/keys/redis-key-encoding.ts";
 import { IdTable } from "../base/structures/id-table.ts";
+import { codeUnitAt } from "../base/text/code-units.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { DATABASES } from "../core/messages/capabilities.ts";
 import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
@@ -464,7 +465,7 @@ function isLongCommit(request: Request): boolean {
 
 /** Quick test for a key that is stored unchanged: it is short and has no database prefix. */
 function isOrdinary(key: string): boolean {
-  return key.length < SHORTENED_LENGTH_MIN && key.charCodeAt(0) !== 0;
+  return key.length < SHORTENED_LENGTH_MIN && codeUnitAt(key, 0) !== 0;
 }
 
 /** The failure of an operation that got no answer. A write or clear may still have been applied. */

@@ -15,6 +15,7 @@
 // Writing trusts its input. Reading checks every length against the remaining bytes, and never allocates on
 // the strength of a declared length alone.
 
+import { codeUnitAt } from "../base/text/code-units.ts";
 import { check, InvalidField } from "./field-codecs.ts";
 
 /**
@@ -209,7 +210,7 @@ export class PackedWriter {
     let end = this.#end;
     for (const value of values) {
       for (let index = 0; index < value.length; index++) {
-        const unit = value.charCodeAt(index);
+        const unit = codeUnitAt(value, index);
         if (unit >= 0x80) return false;
         bytes[end++] = unit;
       }

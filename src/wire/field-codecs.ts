@@ -8,6 +8,7 @@
 // 3. `pack` never yields `undefined`: msgpackr would encode it as an extension type, which receivers reject.
 
 import { isMemberId, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { codeUnitAt } from "../base/text/code-units.ts";
 import { interned } from "../base/text/string-interning.ts";
 import { KEY_BYTES_MAX } from "./limits.ts";
 
@@ -157,7 +158,7 @@ const BYTE_ORDER_MARK = 0xfeff;
 export function text(bytesMax: number, bytesMin = 0): Field<string> {
   const expected = `text of ${bytesMin} to ${bytesMax} bytes`;
   return {
-    pack: (value) => (value.charCodeAt(0) === BYTE_ORDER_MARK ? encoder.encode(value) : value),
+    pack: (value) => (codeUnitAt(value, 0) === BYTE_ORDER_MARK ? encoder.encode(value) : value),
     parse(raw) {
       const value = raw instanceof Uint8Array && raw.length <= bytesMax ? decoder.decode(raw) : raw;
       check(typeof value === "string", expected);
@@ -187,7 +188,7 @@ export function hasUtf8LengthWithin(value: string, bytesMax: number): boolean {
   if (value.length > bytesMax) return false;
   let length = 0;
   for (let index = 0; index < value.length; index++) {
-    const unit = value.charCodeAt(index);
+    const unit = codeUnitAt(value, index);
     // A surrogate pair takes 4 bytes in UTF-8, so the second branch adds 2 bytes for each half.
     if (unit < 0x80) length += 1;
     else if (unit < 0x800 || isPaired(value, index)) length += 2;
@@ -197,9 +198,9 @@ export function hasUtf8LengthWithin(value: string, bytesMax: number): boolean {
 }
 
 function isPaired(value: string, index: number): boolean {
-  const unit = value.charCodeAt(index) & 0xfc00;
-  if (unit === 0xd800) return (value.charCodeAt(index + 1) & 0xfc00) === 0xdc00;
-  return unit === 0xdc00 && index > 0 && (value.charCodeAt(index - 1) & 0xfc00) === 0xd800;
+  const unit = codeUnitAt(value, index) & 0xfc00;
+  if (unit === 0xd800) return (codeUnitAt(value, index + 1) & 0xfc00) === 0xdc00;
+  return unit === 0xdc00 && index > 0 && (codeUnitAt(value, index - 1) & 0xfc00) === 0xd800;
 }
 
 /** A cache key: 1 to {@link KEY_BYTES_MAX} bytes. */

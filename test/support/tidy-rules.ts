@@ -321,6 +321,12 @@ const noPrivateGetters: Rule = (file) =>
     ? findAll(file, file.code, /\bget #/g, "has a private getter, which is slow")
     : [];
 
+/** Forbids the string methods that loops call for each character. `code-units.ts` gives the reason. */
+const savedStringMethods: Rule = (file) =>
+  /^src\/(?!dashboard\/page\/)/.test(file.path)
+    ? findAll(file, file.code, /\.\s*(?:charCodeAt|codePointAt|charAt)\b/g, "does not use code-units.ts")
+    : [];
+
 const opensWithComment: Rule = (file) =>
   /^(?:#!.*\n\s*)?(?:\/\/|\/\*)/.test(file.text) ? [] : [at(file, 0, "does not open with a comment")];
 
@@ -362,6 +368,7 @@ const RULES: readonly Rule[] = [
   realTime,
   ringMath,
   noPrivateGetters,
+  savedStringMethods,
   namedExports,
   classNames,
   oneBarrel,

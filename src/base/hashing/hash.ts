@@ -2,6 +2,7 @@
 // else, such as ring IDs and the store's index. Callers pass xxHash in, because it is a WebAssembly module.
 
 import { SLOT_COUNT, type Slot } from "../ids.ts";
+import { codeUnitAt } from "../text/code-units.ts";
 
 /** The xxHash functions. `io/hashes.ts` loads the real ones; tests may inject predictable ones. */
 export interface Hashes {
@@ -46,10 +47,10 @@ export function crc16(text: string, start = 0, end = text.length): number {
   let crc = 0;
   let index = start;
   for (; index + 4 <= end; index += 4) {
-    const a = text.charCodeAt(index);
-    const b = text.charCodeAt(index + 1);
-    const c = text.charCodeAt(index + 2);
-    const d = text.charCodeAt(index + 3);
+    const a = codeUnitAt(text, index);
+    const b = codeUnitAt(text, index + 1);
+    const c = codeUnitAt(text, index + 2);
+    const d = codeUnitAt(text, index + 3);
     if ((a | b | c | d) >= 0x80) break;
     const tables = CRC16_TABLES;
     crc =
@@ -59,14 +60,14 @@ export function crc16(text: string, start = 0, end = text.length): number {
       tables[d]!;
   }
   for (; index < end; index++) {
-    const unit = text.charCodeAt(index);
+    const unit = codeUnitAt(text, index);
     if (unit < 0x80) {
       crc = crc16Byte(crc, unit);
       continue;
     }
     let point = unit;
     if (unit >= 0xd800 && unit < 0xe000) {
-      const low = index + 1 < end ? text.charCodeAt(index + 1) : 0;
+      const low = index + 1 < end ? codeUnitAt(text, index + 1) : 0;
       const isPair = unit < 0xdc00 && low >= 0xdc00 && low < 0xe000;
       point = isPair ? 0x10000 + ((unit - 0xd800) << 10) + (low - 0xdc00) : 0xfffd;
       if (isPair) index++;

@@ -2,6 +2,8 @@
 // an extra draw in one component does not change another's sequence. The algorithm is sfc32 (PractRand):
 // small, fast, integers only.
 
+import { codeUnitAt } from "../text/code-units.ts";
+
 export class Prng {
   #a: number;
   #b: number;
@@ -60,7 +62,7 @@ export class Prng {
   fork(concern: string): Prng {
     let seed = this.uint32();
     for (let index = 0; index < concern.length; index++)
-      seed = Math.imul(seed ^ concern.charCodeAt(index), 0x01000193);
+      seed = Math.imul(seed ^ codeUnitAt(concern, index), 0x01000193);
     return new Prng(seed >>> 0);
   }
 }

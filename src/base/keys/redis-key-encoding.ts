@@ -10,6 +10,8 @@
 // a key with its database prefix, before any shortening. The prefix has no braces, so it does not affect
 // Redis hash tags. Snapshots contain stored keys, so this encoding must never change.
 
+import { codeUnitAt } from "../text/code-units.ts";
+
 /** The number of Redis databases that clients can `SELECT`: 16, as in Redis's default configuration. */
 export const DATABASE_COUNT = 16;
 
@@ -56,7 +58,7 @@ export function databasePrefix(database: number): string {
 
 /** Returns the number of the Redis database that the key's prefix encodes; 0 if it has no such prefix. */
 export function databaseOf(key: string): number {
-  if (key.charCodeAt(0) !== 0) return 0;
+  if (codeUnitAt(key, 0) !== 0) return 0;
   return Math.max(0, PREFIXES.indexOf(key.slice(0, PREFIX_LENGTH)));
 }
 
@@ -72,7 +74,7 @@ export function clientKeyOf(qualified: string): string {
 
 /** Returns the start of a long key, which is kept when the key is shortened. Never splits a character. */
 export function headOfKey(qualified: string): string {
-  const isInPair = (qualified.charCodeAt(HEAD_LENGTH - 1) & 0xfc00) === 0xd800;
+  const isInPair = (codeUnitAt(qualified, HEAD_LENGTH - 1) & 0xfc00) === 0xd800;
   return qualified.slice(0, isInPair ? HEAD_LENGTH + 1 : HEAD_LENGTH);
 }
 

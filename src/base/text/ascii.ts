@@ -1,9 +1,11 @@
 // Converts short ASCII strings to bytes and back. It uses a plain loop and `String.fromCharCode.apply`, which
 // are four to seven times faster than spread arguments or a callback per character.
 
+import { codeUnitAt } from "./code-units.ts";
+
 export function asciiBytes(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
-  for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
+  for (let index = 0; index < text.length; index++) bytes[index] = codeUnitAt(text, index);
   return bytes;
 }
 

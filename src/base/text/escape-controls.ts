@@ -1,6 +1,8 @@
 // Makes stored text safe to print. Keys and values may come from an application's users and contain control
 // characters. Such characters can make a terminal erase lines, change its title or write to the clipboard.
 
+import { codeUnitAt } from "./code-units.ts";
+
 /** Control characters, Unicode's line separators, and the overrides of the text's direction. */
 const CONTROLS = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences are what is looked for
@@ -28,5 +30,5 @@ export function escapeExceptColours(text: string): string {
 }
 
 function escapeOf(control: string): string {
-  return `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return `\\u${codeUnitAt(control, 0).toString(16).padStart(4, "0")}`;
 }

@@ -4,6 +4,7 @@
 // on also breaks lines at U+2028, which JSON allows inside a string.
 
 import { isUtf8 } from "node:buffer";
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import { formatBytes } from "../../base/text/units.ts";
 import { isWellFormed } from "../../client/values/validate-value.ts";
 import { CTRL_Z, encodingOf } from "../../io/os/text-file.ts";
@@ -66,7 +67,7 @@ class LineSplitter {
     for (const { index } of units.matchAll(/[\n\r]/g)) {
       this.#add(ordered.subarray(start * this.unitBytes, index * this.unitBytes));
       start = index + 1;
-      const end = units.charCodeAt(index);
+      const end = codeUnitAt(units, index);
       const isSecondHalf = end === LF && this.#isAfterReturn && this.#bytes === 0;
       this.#isAfterReturn = end === CR;
       if (!isSecondHalf) yield this.#take();

@@ -8,6 +8,7 @@
 // 4. Stored property names are used only as keys, and `__proto__` is refused. Records are never passed to
 //    msgpackr, because msgpackr would compile a function from their untrusted property names.
 
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import {
   DEFINITION,
   FIRST_ID,
@@ -235,7 +236,7 @@ function asName(text: unknown): string | undefined {
 
 function isAt(bytes: Uint8Array, start: number, text: string): boolean {
   for (let index = 0; index < text.length; index++)
-    if (text.charCodeAt(index) !== bytes[start + index]) return false;
+    if (codeUnitAt(text, index) !== bytes[start + index]) return false;
   return true;
 }
 

@@ -8,6 +8,7 @@
 // 3. `FastMsgpackDecoder` must be able to read all output, because no other decoder reads the `records`
 //    format.
 
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import {
   DEFINITION,
   FIRST_ID,
@@ -244,7 +245,7 @@ function textHeaderSize(size: number): number {
 function writeShortText(bytes: Uint8Array, start: number, text: string): number {
   let at = start;
   for (let index = 0; index < text.length; index++) {
-    const unit = text.charCodeAt(index);
+    const unit = codeUnitAt(text, index);
     if (unit < 0x80) {
       bytes[at++] = unit;
       continue;

@@ -4,6 +4,7 @@
 
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import { partsOfError } from "./error-codec.ts";
 import { kindOf, type ObjectKind } from "./object-kinds.ts";
 import { viewNumber } from "./typed-arrays.ts";
@@ -144,7 +145,7 @@ export function isWellFormed(text: string): boolean {
 
 /** Whether msgpackr would alter the primitive: it loses the sign of -0, and may drop a byte order mark. */
 export function needsExtension(value: unknown): boolean {
-  return typeof value === "string" ? value.charCodeAt(0) === 0xfeff : Object.is(value, -0);
+  return typeof value === "string" ? codeUnitAt(value, 0) === 0xfeff : Object.is(value, -0);
 }
 
 /** Whether msgpackr would encode the object wrongly, as it does objects from another `vm` context. */

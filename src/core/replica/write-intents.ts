@@ -9,6 +9,7 @@
 // versions). So the outcome is newer than the prepared entry and older than every later write.
 
 import { asciiText } from "../../base/text/ascii.ts";
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import {
   type Change,
   type Content,
@@ -127,7 +128,7 @@ function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean):
   view.setUint32(40, record.length);
   view.setUint32(44, beforeBytes);
   for (let index = 0; index < record.length; index++)
-    bytes[INTENT_HEADER_BYTES + index] = record.charCodeAt(index);
+    bytes[INTENT_HEADER_BYTES + index] = codeUnitAt(record, index);
   if (before.value !== undefined) bytes.set(before.value, INTENT_HEADER_BYTES + record.length);
   if (valueAfter !== undefined) bytes.set(valueAfter, INTENT_HEADER_BYTES + record.length + beforeBytes);
   return bytes;

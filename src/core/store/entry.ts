@@ -1,6 +1,7 @@
 // Pure functions on a single entry: its order among the versions of its key, and whether it is live. The
 // store and the replication code share them, so that all replicas decide alike.
 
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import { emptyAtOf } from "../collections/collection-format.ts";
 import { NO_CLIENT } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
@@ -23,7 +24,7 @@ export function isPrepared({ expiresAt }: Pick<Entry, "expiresAt">): boolean {
 export const RECORD_PREFIX = "\0tx:";
 
 export function isRecordKey(key: string): boolean {
-  return key.charCodeAt(0) === 0 && key.startsWith(RECORD_PREFIX);
+  return codeUnitAt(key, 0) === 0 && key.startsWith(RECORD_PREFIX);
 }
 
 /** Whether the entry is exempt from eviction: it is pinned, a lock, or part of a transaction. */

@@ -3,6 +3,7 @@
 // reading the string again.
 
 import type { Hashes } from "../../base/hashing/hash.ts";
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 import { KEY_BYTES_MAX } from "./record-layout.ts";
 import { utf8Length, writeUtf8 } from "./utf8.ts";
@@ -76,16 +77,16 @@ export class KeyBuffer {
     let units = 0;
     let index = 0;
     for (; index + 4 <= length; index += 4) {
-      const a = text.charCodeAt(index);
-      const b = text.charCodeAt(index + 1);
-      const c = text.charCodeAt(index + 2);
-      const d = text.charCodeAt(index + 3);
+      const a = codeUnitAt(text, index);
+      const b = codeUnitAt(text, index + 1);
+      const c = codeUnitAt(text, index + 2);
+      const d = codeUnitAt(text, index + 3);
       units |= a | b | c | d;
       words[index >> 2] = a | (b << 8) | (c << 16) | (d << 24);
     }
     let last = 0;
     for (let at = index; at < length; at++) {
-      const unit = text.charCodeAt(at);
+      const unit = codeUnitAt(text, at);
       units |= unit;
       last |= unit << ((at & 3) * 8);
     }

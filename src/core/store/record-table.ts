@@ -8,6 +8,7 @@
 //    being moved there.
 
 import { assert } from "../../base/assert.ts";
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import { emptyAtOf, HEADER_BYTES_MAX, headerOf, mayBeCollection } from "../collections/collection-format.ts";
 import type { Entry } from "../messages/values.ts";
 import { METADATA_BYTES_MAX, metadataBytesOf } from "../shared/entry-metadata.ts";
@@ -386,7 +387,7 @@ export class RecordTable {
     const isValue = value !== undefined && !isTransactionRecordAt(words, at);
     if (isValue && put.dueMs !== 0) this.expiring?.add(slot, databaseAt(words, at), entry.version);
     // The keys of numbered databases begin with a zero byte, so other keys need no further check.
-    if (isValue && (this.#databases !== undefined || entry.key.charCodeAt(0) === 0))
+    if (isValue && (this.#databases !== undefined || codeUnitAt(entry.key, 0) === 0))
       this.#countValue(slot, words, at);
     this.ledger.add(slot, hash, entry, isValue);
     if (replaced === 0) this.index.insert(slot, hash, ref);

@@ -3,11 +3,13 @@
 // accessed as whole words. A lone surrogate is encoded as its own three bytes (WTF-8), so that every
 // JavaScript string round-trips and distinct strings stay distinct.
 
+import { codePointAt } from "../../base/text/code-units.ts";
+
 /** The number of bytes that {@link writeUtf8} writes. */
 export function utf8Length(text: string): number {
   let length = 0;
   for (let index = 0; index < text.length; index++) {
-    const point = text.codePointAt(index)!;
+    const point = codePointAt(text, index);
     if (point > 0xffff) index++;
     length += point < 0x80 ? 1 : point < 0x800 ? 2 : point <= 0xffff ? 3 : 4;
   }
@@ -23,7 +25,7 @@ export function writeUtf8(text: string, words: Int32Array): void {
     at++;
   };
   for (let index = 0; index < text.length; index++) {
-    const point = text.codePointAt(index)!;
+    const point = codePointAt(text, index);
     if (point < 0x80) {
       put(point);
     } else if (point < 0x800) {

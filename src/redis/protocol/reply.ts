@@ -1,6 +1,8 @@
 // Reply values and their serialization as RESP2 or RESP3. A reply is independent of the protocol version. The
 // writer gets the version with each reply, because HELLO may change it between two pipelined replies.
 
+import { codeUnitAt } from "../../base/text/code-units.ts";
+
 /** A RESP simple string, such as OK. The text must not contain CR or LF; `statusLine` replaces them. */
 export class Simple {
   readonly text: string;
@@ -256,7 +258,7 @@ export class ReplyWriter {
     buffer[at++] = type;
     if (length <= LOOP_BYTES_MAX && type !== MINUS && type !== PLUS) {
       // Lines other than errors and simple strings hold numbers, which are ASCII.
-      for (let index = 0; index < length; index++) buffer[at + index] = text.charCodeAt(index);
+      for (let index = 0; index < length; index++) buffer[at + index] = codeUnitAt(text, index);
       at += length;
     } else {
       at += buffer.write(text, at, "utf8");

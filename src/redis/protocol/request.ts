@@ -4,6 +4,7 @@
 // The bytes must not change while the request lives.
 
 import { databasePrefix } from "../../base/keys/redis-key-encoding.ts";
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import { CommandError } from "./errors.ts";
 import { keyOfClient } from "./values.ts";
 
@@ -104,7 +105,7 @@ export class Request {
     const from = this.#from(0);
     if (this.#to(0) - from !== name.length) return false;
     for (let index = 0; index < name.length; index++)
-      if ((this.#buffer[from + index]! | CASE) !== (name.charCodeAt(index) | CASE)) return false;
+      if ((this.#buffer[from + index]! | CASE) !== (codeUnitAt(name, index) | CASE)) return false;
     return true;
   }
 
@@ -130,6 +131,6 @@ const PLAIN_MAX = 256;
 export function hashOfName(name: string): number {
   let hash = 0;
   for (let index = 0; index < name.length; index++)
-    hash = (Math.imul(hash, 31) + (name.charCodeAt(index) | CASE)) | 0;
+    hash = (Math.imul(hash, 31) + (codeUnitAt(name, index) | CASE)) | 0;
   return hash;
 }

@@ -1,6 +1,7 @@
 // Converts Lua values to and from JSON, with the same formatting as the `cjson` library in Redis. Strings are
 // bytes, so invalid UTF-8 survives a round trip.
 
+import { codeUnitAt } from "../../base/text/code-units.ts";
 import { LUA_NULL, LuaError, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
 import { formatNumber } from "./number-format.ts";
 
@@ -50,7 +51,7 @@ const SHORT: Readonly<Record<string, string>> = {
 };
 
 function escapeOf(character: string): string {
-  return SHORT[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return SHORT[character] ?? `\\u${codeUnitAt(character, 0).toString(16).padStart(4, "0")}`;
 }
 
 /** Implements `cjson.decode`. @throws {LuaError} for invalid JSON */
@@ -59,7 +60,7 @@ export function fromJson(json: string): LuaValue {
   const bytes = json.replace(/\\(?:u[0-9a-fA-F]{4}(?:\\u[dD][c-fC-F][0-9a-fA-F]{2})?|.)/g, (escaped) => {
     if (escaped[1] !== "u") return escaped;
     const text = String(JSON.parse(`"${escaped}"`));
-    return text.charCodeAt(0) < 0x80 && text.length === 1 ? escaped : Buffer.from(text).toString("latin1");
+    return codeUnitAt(text, 0) < 0x80 && text.length === 1 ? escaped : Buffer.from(text).toString("latin1");
   });
   try {
     return luaOf(JSON.parse(bytes));
