@@ -11,7 +11,7 @@ import { ringhold } from "../support/run-command.ts";
 const read = (name: string) => readFileSync(new URL(`../../cluster/deploy/${name}`, import.meta.url), "utf8");
 const STATEFUL_SET = "chart/templates/statefulset.yaml";
 
-test.each(["Dockerfile", "compose.yaml", "embedded.yaml", STATEFUL_SET, "ringhold.service"])(
+test.each(["Dockerfile", "compose.yaml", "embedded.yaml", "chart/templates/_env.tpl", "ringhold.service"])(
   "%s sets only what a node takes from its environment",
   async (name) => {
     const { stdout: help } = await ringhold(["node", "--help"]);
@@ -81,7 +81,17 @@ describe.runIf(await hasProgram("helm", ["version"]))("helm template", () => {
     ["env: { RINGHOLD_VALUE_BYTES_MAX: 16777216 }", '"16777216"'],
     ["env: { RINGHOLD_RECOVER: never }", '"never"'],
   ])("renders %s as %s", async (values, text) => {
-    expect(await render(values)).toContain(`value: ${text}`);
+    expect(await render(values)).toMatch(new RegExp(`value"?: ?${text}`));
+  });
+
+  test("sets a variable once, to the value of env, when the chart sets it too", async () => {
+    const page = await render("env: { RINGHOLD_ZONE: east, RINGHOLD_MEMORY: 64mb }");
+
+    expect(page.match(/^.*RINGHOLD_(ZONE|MEMORY).*$/gm)?.map((line) => line.trim())).toEqual([
+      '- { name: "RINGHOLD_MEMORY", value: "64mb" }',
+      '- { name: "RINGHOLD_ZONE", value: "east" }',
+    ]);
+    expect(page).toContain("RINGHOLD_JOIN");
   });
 
   test.each([

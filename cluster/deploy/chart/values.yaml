@@ -32,7 +32,7 @@ persistence:
   # The default is the cluster's default storage class.
   storageClass: ""
 
-# Further node options as environment variables, such as `RINGHOLD_RECOVER: never`.
+# Node options as environment variables, such as `RINGHOLD_RECOVER: never`. They override the chart's own.
 env: {}
 
 podAnnotations: {}

@@ -41,25 +41,10 @@ spec:
             - { name: redis, containerPort: 6379 }
             {{- end }}
           env:
-            # A pod that restarts under the same name keeps its place in the ring, even with a new IP address.
-            - name: RINGHOLD_NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: POD_IP
-              valueFrom: { fieldRef: { fieldPath: status.podIP } }
-            # Use the machine as the zone, so that the replicas of a key are on different machines.
-            - name: RINGHOLD_ZONE
-              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
-            # Brackets around the IP address work for both IPv4 and IPv6.
-            - { name: RINGHOLD_ADVERTISE, value: "[$(POD_IP)]:7400" }
-            - { name: RINGHOLD_JOIN, value: "{{ $name }}-nodes:7400" }
-            - { name: RINGHOLD_SECRET_FILE, value: /etc/ringhold/secret }
-            - { name: RINGHOLD_MEMORY, value: "{{ int .Values.memoryMiB }}mb" }
-            - { name: RINGHOLD_STOP_TIMEOUT, value: "{{ int .Values.stopTimeoutSeconds }}s" }
-            {{- if .Values.redis.enabled }}
-            - { name: RINGHOLD_REDIS, value: "0.0.0.0:6379" }
+            {{- range include "ringhold.env" . | fromYamlArray }}
+            {{- if not (hasKey $.Values.env .name) }}
+            - {{ toJson . }}
             {{- end }}
-            {{- if .Values.persistence.enabled }}
-            - { name: RINGHOLD_DATA, value: /data/snapshots }
             {{- end }}
             {{- range $variable, $value := .Values.env }}
             - { name: {{ quote $variable }}, value: {{ include "ringhold.text" $value | quote }} }
