@@ -26,6 +26,10 @@ groups:
         for: 5m
         annotations:
           summary: More than 1% of requests fail because of overload, timeouts or a missing quorum.
+      - alert: RingholdRefusesConnections
+        expr: increase(ringhold_connections_refused_total{code=~"total|address|back-off"}[5m]) > 0
+        annotations:
+          summary: The node {{ $labels.instance }} refuses clients at its connection limit ({{ $labels.code }}); `ringhold doctor` says what to do.
       - alert: RingholdClockIsOff
         expr: abs(ringhold_clock_skew_seconds) > 0.5
         for: 1m

@@ -326,6 +326,7 @@ export class NodeComponents {
       peerLinks: this.#peers.openCount,
       messagesDroppedTotal: this.#messagesDropped,
       refusalsTotal: this.#endpoint.refusals,
+      connectionUsage: this.#endpoint.gate.usage,
       deniedTotal: this.#denials.total,
       redis: this.#redis?.counts,
       certificate: this.#rotation.certificateExpiry,
@@ -448,6 +449,7 @@ export class NodeComponents {
         this.#checkThrottling();
         this.#layout.review();
         this.#largeSlots?.sample(monotonicMs());
+        this.#requests.hotKeys.decay(monotonicMs());
         listener.onChange();
       },
       onFatal: (error, inputKind) => {

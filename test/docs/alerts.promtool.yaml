@@ -44,3 +44,15 @@ tests:
         exp_alerts:
           - exp_labels: { instance: a }
             exp_annotations: { summary: "A certificate of a expires soon or has expired; its log names it." }
+  - interval: 1m
+    input_series:
+      - { series: 'ringhold_connections_refused_total{instance="a",code="address"}', values: "0 0 1x10" }
+      - { series: 'ringhold_connections_refused_total{instance="a",code="time"}', values: "0+1x12" }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: RingholdRefusesConnections
+        exp_alerts:
+          - exp_labels: { instance: a, code: address }
+            exp_annotations:
+              summary: "The node a refuses clients at its connection limit (address); `ringhold doctor` says what to do."
+      - { eval_time: 10m, alertname: RingholdRefusesConnections, exp_alerts: [] }

@@ -6,6 +6,7 @@ import * as clock from "../../src/io/time/clock.ts";
 import { sendCommand } from "../../src/local/admin-command.ts";
 import { fetchNodeStatus, httpGet } from "../../src/local/node-http.ts";
 import { closeDialled, dial, start, stopNodes } from "../support/redis-nodes.ts";
+import { ringhold } from "../support/run-command.ts";
 
 const secret = "a-secret-of-the-whole-cluster";
 const PATIENT = { timeoutMs: 20_000 };
@@ -31,6 +32,10 @@ test.each([
   await expect(connect(node.url, { secret })).rejects.toThrow(option);
   expect(logger.warn.mock.calls.filter(([, text]) => text.endsWith(option))).toHaveLength(1);
   expect(await httpGet(host, "/healthz", PATIENT)).toMatchObject({ status: 200 });
+  const doctor = await ringhold(["doctor", "--for", "1ms"], {
+    env: { RINGHOLD_URL: node.url, RINGHOLD_SECRET: secret },
+  });
+  expect(doctor.stdout).toMatch(new RegExp(`WRONG .* refuses new clients: .*\\n.*${option}`));
   await sendCommand(host, { command: "place", zone: "east", weight: 1, secret });
   await start({ secret, join: host });
   expect((await fetchNodeStatus(host, { ...PATIENT, secret })).members).toHaveLength(2);

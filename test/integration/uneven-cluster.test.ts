@@ -67,6 +67,7 @@ test("the log and doctor report keys that share a slot, until a prefix with {} s
     ),
   );
   expect(log.join("\n")).toMatch(/one slot unbalances the cluster.*products\{\}:/);
+  expect(log.join("\n")).not.toContain("where");
 
   await cache.clear();
   await fill(cache.view("products{}:"), entries);

@@ -16,6 +16,7 @@ export function fullMetricsPage(options: MetricsOptions = {}): string {
   const shell = {
     ...{ clients: 1, peerLinks: 2, messagesDroppedTotal: 0, deniedTotal: 0, loopLateMsMax: 0 },
     refusalsTotal: new Map([["ERR_UNAUTHORIZED", 1]]),
+    connectionUsage: { total: 0.1, address: 0.2 },
     certificate: { subject: "CN=node", expiresAt: 2_000, warnsAt: 1_000 },
     redis: { connections: 1, commandsTotal: 1 },
   };
@@ -23,6 +24,6 @@ export function fullMetricsPage(options: MetricsOptions = {}): string {
   const cpu = { quotaCores: 0.25, periodsTotal: 10, throttledPeriodsTotal: 1 };
   const status = { ...aStatus(), secrets: { behind: [] } as never, snapshots, cpu };
   const requests = new RequestMetrics();
-  for (let read = 0; read < 100; read++) requests.hotKeys.read("a");
+  for (let read = 0; read < 1_000; read++) requests.hotKeys.read("a");
   return metricsPage({ events, requests, ...options }, status, shell);
 }

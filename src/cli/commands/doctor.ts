@@ -3,11 +3,13 @@
 
 import type { Command } from "commander";
 import { countOf } from "../../base/text/text-table.ts";
+import { CONNECTION_LIMITS, isConnectionLimit } from "../../io/flow-control/connection-limits.ts";
 import { monotonicMs, readNow } from "../../io/time/clock.ts";
 import { sleep } from "../../io/time/real-timers.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
 import { type ConnectionOptions, connectionArguments, httpOptions } from "../connection.ts";
 import type { CertificateState } from "../doctor/certificate-check.ts";
+import type { LimitState } from "../doctor/connection-checks.ts";
 import { diagnose, type Sample } from "../doctor/health-checks.ts";
 import { option, timeout, withOptions } from "../options.ts";
 import { type ClusterView, collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
@@ -20,6 +22,9 @@ const ANSWER_MS_MAX = 3_000;
 interface DoctorOptions extends ConnectionOptions {
   readonly for: number;
 }
+
+/** Looks up a series by its name, without `ringhold_`, and its labels. A missing series is 0. */
+type Gauges = (series: string) => number;
 
 export function doctorCommand(): Command {
   return withOptions(clientCommand("doctor", "check the cluster for problems and risks, and suggest fixes"), [
@@ -61,9 +66,12 @@ async function takeSample({ server }: DoctorOptions, http: NodeHttpOptions): Pro
   const view = await collectView(server.seeds, http, ANSWER_MS_MAX);
   const lagMs = new Map<string, number>();
   const certificates = new Map<string, CertificateState>();
+  const connectionLimits = new Map<string, readonly LimitState[]>();
   await Promise.all(
     [...view.answers.values()].map(async ({ id, address }) => {
       const gauge = await fetchGauges(address, http);
+      if (gauge === undefined) return;
+      connectionLimits.set(id, limitStatesOf(gauge));
       lagMs.set(id, 1_000 * gauge("event_loop_late_seconds_max"));
       const expiresAt = 1_000 * gauge("certificate_expiry_timestamp_seconds");
       const isExpiring = gauge("certificate_expiring") === 1;
@@ -71,12 +79,22 @@ async function takeSample({ server }: DoctorOptions, http: NodeHttpOptions): Pro
         certificates.set(id, { expiresAt, leftMs: expiresAt - readNow().wallMs, isExpiring });
     }),
   );
-  return { ...view, atMs: monotonicMs(), lagMs, certificates };
+  return { ...view, atMs: monotonicMs(), lagMs, certificates, connectionLimits };
 }
 
-/** Fetches the node's metrics, and returns a look-up by name. A missing metric is 0. */
-async function fetchGauges(address: string, http: NodeHttpOptions): Promise<(name: string) => number> {
+function limitStatesOf(gauge: Gauges): readonly LimitState[] {
+  return Object.keys(CONNECTION_LIMITS)
+    .filter(isConnectionLimit)
+    .map((limit) => ({
+      limit,
+      usage: gauge(`connection_limit_usage_ratio{limit="${limit}"}`),
+      refusedTotal: gauge(`connections_refused_total{code="${limit}"}`),
+    }));
+}
+
+async function fetchGauges(address: string, http: NodeHttpOptions): Promise<Gauges | undefined> {
   const { httpGet } = await import("../../local/node-http.ts");
   const page = await httpGet(address, "/metrics", http).catch(() => undefined);
-  return (name) => Number(new RegExp(`^ringhold_${name} (\\S+)$`, "m").exec(page?.body ?? "")?.[1] ?? 0);
+  if (page?.status !== 200) return undefined;
+  return (series) => Number.parseFloat(page.body.split(`\nringhold_${series} `)[1] ?? "0");
 }

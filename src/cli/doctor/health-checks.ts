@@ -15,6 +15,7 @@ import { duplicatesOf, slowMembersOf } from "../output/member-warnings.ts";
 import { hasLeftRing } from "../output/members-table.ts";
 import { plannedChangeLine } from "../output/rebalance-progress.ts";
 import { type CertificateState, checkCertificate } from "./certificate-check.ts";
+import { checkConnections, type LimitState } from "./connection-checks.ts";
 import { checkEviction } from "./eviction-checks.ts";
 import type { Finding } from "./finding.ts";
 import { checkCollections } from "./large-collection-check.ts";
@@ -30,6 +31,7 @@ export interface Sample {
   /** Each node's worst recent event loop lag. */
   readonly lagMs: ReadonlyMap<string, number>;
   readonly certificates?: ReadonlyMap<string, CertificateState>;
+  readonly connectionLimits?: ReadonlyMap<string, readonly LimitState[]>;
   /** Why alive members gave no status. */
   readonly failures?: ReadonlyMap<string, string>;
 }
@@ -55,6 +57,9 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
     ...outage,
     ...checkMembers(now, members, outage.length > 0),
     ...checkLinks(now),
+    ...[...(now.connectionLimits ?? [])].flatMap(([id, limits]) =>
+      checkConnections(id, before.connectionLimits?.get(id), limits),
+    ),
     ...slowMembersOf(statuses).map(({ text }): Finding => ({ degree: "wrong", what: text, cure: SLOW_CURE })),
     ...duplicatesOf(statuses).map((what): Finding => ({ degree: "wrong", what, cure: DUPLICATE_CURE })),
     ...(outage.length > 0 ? [] : checkReplication(before, now)),

@@ -84,7 +84,7 @@ export function showCensus({ members, nodes }: ClusterReport): void {
   const all = reads.reduce((sum, count) => sum + count, 0);
   // Weight each node's list of hot keys by the node's share of all reads. With no reads, weights are equal.
   const weights = reads.map((count) => (all === 0 ? 1 / Math.max(1, nodes.length) : count / all));
-  if (all > 0 || lastBusiest.length === 0)
+  if (all > 0 || lastBusiest.length === 0 || nodes.every(({ busiest }) => busiest.length === 0))
     lastBusiest = summed(nodes, ({ busiest }, index) =>
       busiest.map(([key, share]) => [key, share * weights[index]!]),
     );

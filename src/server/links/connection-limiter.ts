@@ -92,6 +92,13 @@ export class ConnectionGate {
     return this.#open;
   }
 
+  /** The share of each limit that is in use. Connections that wait in the reserve count too. */
+  get usage(): { readonly total: number; readonly address: number } {
+    const { connectionsMax, connectionsPerAddressMax } = this.#options;
+    const busiest = [...this.#sources.values()].reduce((most, { open }) => Math.max(most, open), 0);
+    return { total: this.#open / connectionsMax, address: busiest / connectionsPerAddressMax };
+  }
+
   get unauthenticatedCount(): number {
     return this.#unauthenticated.size;
   }

@@ -63,7 +63,8 @@ export class LinkEndpoint {
   readonly #ports: LinkEndpointPorts;
   readonly #acceptor: LinkAcceptor;
   readonly #dials = new AbortController();
-  readonly #refusals = new Map<string, number>();
+  /** The limits start at 0, because Prometheus sees no increase in a counter's first sample. */
+  readonly #refusals = new Map(Object.keys(CONNECTION_LIMITS).map((limit) => [limit, 0]));
   readonly #warnedMs = new Map<ConnectionLimit, number>();
 
   constructor(setup: LinkEndpointSetup, ports: LinkEndpointPorts) {

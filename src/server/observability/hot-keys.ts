@@ -4,57 +4,87 @@
 // with the lowest count, and inherits that count. So counts can only be overestimates, and a key with more
 // than 1/k of the samples is always tracked.
 
-import { type Grants, hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
+import { hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
 import { describeKey } from "../../base/keys/redis-key-encoding.ts";
-import type { MetricWriter } from "./metric-writer.ts";
+import { maskKey } from "./mask-key.ts";
+import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
 
 /** One in this many reads is sampled. Must be a power of two. */
 const SAMPLED = 64;
 const COUNTERS = 64;
-/** After this many samples all counts are halved, so that formerly hot keys decay. */
-const SAMPLES_MAX = 8_192;
+const HALF_LIFE_MS = 10_000;
 const SHOWN = 10;
 /** Keys with a smaller fraction of all reads are not reported as hot: they may be sampling noise. */
 const SHARE_MIN = 0.02;
+/** Samples that a key needs for a metric. On a quiet node every sampled key has a large share. */
+const METRIC_SAMPLES_MIN = 8;
+
+interface Counter {
+  count: number;
+  /** The part of `count` that was not inherited. */
+  own: number;
+}
+
+type Ranking = readonly (readonly [key: string, share: number])[];
 
 /** Estimates the most read keys and their share of all reads. */
 export class HotKeys {
-  readonly #counts = new Map<string, number>();
+  readonly #counters = new Map<string, Counter>();
   #reads = 0;
   #samples = 0;
+  #lastDecay = { atMs: Number.NEGATIVE_INFINITY, reads: 0 };
 
   read(key: string): void {
     if ((++this.#reads & (SAMPLED - 1)) === 0) this.#sample(key);
   }
 
-  #sample(key: string): void {
-    this.#samples++;
-    const count = this.#counts.get(key);
-    if (count !== undefined || this.#counts.size < COUNTERS) {
-      this.#counts.set(key, (count ?? 0) + 1);
-    } else {
-      const [least, fewest] = [...this.#counts].reduce((a, b) => (b[1] < a[1] ? b : a));
-      this.#counts.delete(least);
-      this.#counts.set(key, fewest + 1);
+  /** Halves all counts once per half-life, or drops them if nothing was read. Takes monotonic time. */
+  decay(nowMs: number): void {
+    if (nowMs < this.#lastDecay.atMs + HALF_LIFE_MS) return;
+    const factor = this.#reads === this.#lastDecay.reads ? 0 : 0.5;
+    this.#lastDecay = { atMs: nowMs, reads: this.#reads };
+    this.#samples *= factor;
+    for (const [key, counter] of this.#counters) {
+      counter.count *= factor;
+      counter.own *= factor;
+      if (counter.count < 1) this.#counters.delete(key);
     }
-    if (this.#samples < SAMPLES_MAX) return;
-    this.#samples /= 2;
-    for (const [each, old] of this.#counts) this.#counts.set(each, old / 2);
   }
 
   /** The hottest keys, each with its share of all reads from 0 to 1, the largest first. */
-  top(): readonly (readonly [key: string, share: number])[] {
-    return [...this.#counts]
-      .map(([key, count]) => [describeKey(key), count / this.#samples] as const)
-      .filter(([, share]) => share >= SHARE_MIN)
+  top(samplesMin = 0): Ranking {
+    return [...this.#counters]
+      .filter(([, { count, own }]) => own >= samplesMin && count >= SHARE_MIN * this.#samples)
+      .map(([key, { count }]) => [describeKey(key), count / this.#samples] as const)
       .sort((a, b) => b[1] - a[1])
       .slice(0, SHOWN);
   }
 
-  write(writer: MetricWriter, grants?: Grants): void {
-    const help = "Estimated share of this node's reads that go to its most read keys";
+  write(writer: MetricWriter, { grants, hasWholeKeys = false }: MetricsOptions = {}): void {
+    const help = "Estimated share of this node's reads that go to the most read key with this prefix";
     writer.metric("ringhold_hot_key_share", "gauge", help);
-    for (const [key, share] of this.top())
-      if (hasGrantedPrefix(grants, key)) writer.sample("ringhold_hot_key_share", { key }, share);
+    const labels = new Set<string>();
+    for (const [key, share] of this.top(METRIC_SAMPLES_MIN)) {
+      const label = hasWholeKeys ? key : maskKey(key);
+      if (!hasGrantedPrefix(grants, key) || labels.has(label)) continue;
+      labels.add(label);
+      writer.sample("ringhold_hot_key_share", { key: label }, share);
+    }
+  }
+
+  #sample(key: string): void {
+    this.#samples++;
+    const counter = this.#counters.get(key) ?? { count: this.#makeRoom(), own: 0 };
+    counter.count++;
+    counter.own++;
+    this.#counters.set(key, counter);
+  }
+
+  /** Frees a counter if all are in use, and returns the count that the next key inherits. */
+  #makeRoom(): number {
+    if (this.#counters.size < COUNTERS) return 0;
+    const [key, { count }] = [...this.#counters].reduce((a, b) => (b[1].count < a[1].count ? b : a));
+    this.#counters.delete(key);
+    return count;
   }
 }

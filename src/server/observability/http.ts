@@ -207,11 +207,13 @@ function answerTo(
   const { headers, url = "" } = request;
   const query = url.includes("?") ? url.slice(url.indexOf("?") + 1) : "";
   if (path === "/metrics") {
-    const hasDeprecated = new URLSearchParams(query).get("deprecated") !== "false";
+    const parameters = new URLSearchParams(query);
+    const hasDeprecated = parameters.get("deprecated") !== "false";
+    const hasWholeKeys = parameters.get("keys") === "true";
     return {
       status: 200,
       type: METRICS_CONTENT_TYPE,
-      body: pages.metrics({ hasDeprecated, grants: access.grants }),
+      body: pages.metrics({ hasDeprecated, hasWholeKeys, grants: access.grants }),
     };
   }
   return pages.browser?.({ path, query, headers, access }).then((answer) => answer ?? NOT_FOUND) ?? NOT_FOUND;

@@ -7,6 +7,7 @@ import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { LargeSlot } from "../../core/status.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { NodeLogger } from "./logger.ts";
+import { maskKey } from "./mask-key.ts";
 
 /** A slot is large from this many entries and this share of the node's. Fewer entries cost too little. */
 const ENTRIES_MIN = 500;
@@ -56,7 +57,7 @@ export class LargeSlotMonitor {
     if (this.largeSlot === undefined || nowMs - this.#warnedMs < WARNING_SPACING_MS) return;
     this.#warnedMs = nowMs;
     logger.warn(
-      this.largeSlot,
+      { ...this.largeSlot, keyPrefix: maskKey(this.largeSlot.keyPrefix) },
       'one slot unbalances the cluster, because its keys have the same {hash tag}: put {} before it, as in cache.view("products{}:")',
     );
   }

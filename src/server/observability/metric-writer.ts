@@ -8,6 +8,8 @@ export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 export interface MetricsOptions {
   /** Whether to include the earlier names of metrics that were renamed. @default true */
   readonly hasDeprecated?: boolean;
+  /** Whether labels show whole keys, which may be secrets. @default false */
+  readonly hasWholeKeys?: boolean;
   /** The reader's permissions. Keys outside its prefixes are left out. */
   readonly grants?: Grants | undefined;
 }

@@ -17,6 +17,8 @@ export interface ShellCounts {
   readonly messagesDroppedTotal: number;
   /** Refused connections, by reason. */
   readonly refusalsTotal: ReadonlyMap<string, number>;
+  /** The share of each connection limit that is in use. */
+  readonly connectionUsage: Readonly<Record<string, number>>;
   /** Requests denied by ACLs. */
   readonly deniedTotal: number;
   /** The Redis server's open connections and received commands; `undefined` when it is disabled. */
@@ -42,7 +44,7 @@ export function metricsPage(
   if (shell.certificate !== undefined) writeCertificate(writer, shell.certificate);
   writeShell(writer, shell);
   writeProcess(writer);
-  parts.requests.write(writer, parts.grants);
+  parts.requests.write(writer, parts);
   parts.events.write(writer, parts);
   return writer.toString();
 }
@@ -151,6 +153,10 @@ function writeShell(writer: MetricWriter, shell: ShellCounts): void {
   for (const [code, count] of shell.refusalsTotal) {
     writer.sample("ringhold_connections_refused_total", { code }, count);
   }
+  const usageHelp = "Share in use of the connection limits, in total and for the busiest address";
+  writer.metric("ringhold_connection_limit_usage_ratio", "gauge", usageHelp);
+  for (const [limit, usage] of Object.entries(shell.connectionUsage))
+    writer.sample("ringhold_connection_limit_usage_ratio", { limit }, usage);
   const deniedHelp = "Requests denied by a user's ACL";
   writer.counter("ringhold_requests_denied_total", deniedHelp, shell.deniedTotal);
   if (shell.redis !== undefined) {

@@ -1,11 +1,10 @@
 // Counts client requests by kind and outcome, and records their latency in a fixed-bucket histogram per kind.
 // Recording costs a lookup, a short scan and two additions, and allocates nothing.
 
-import type { Grants } from "../../base/connection/acl-grants.ts";
 import { ERROR_CODES, type ErrorCode } from "../../base/errors.ts";
 import { type MetricLabel, REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { HotKeys } from "./hot-keys.ts";
-import type { MetricWriter } from "./metric-writer.ts";
+import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
 
 export type RequestOutcome = "ok" | ErrorCode;
 
@@ -81,7 +80,7 @@ export class RequestMetrics {
   }
 
   /** Writes the request metrics for every kind, omitting error codes that never occurred. */
-  write(writer: MetricWriter, grants?: Grants): void {
+  write(writer: MetricWriter, options?: MetricsOptions): void {
     writer.metric("ringhold_requests_total", "counter", "Client requests answered, by kind and outcome");
     for (const [kind, { outcomes }] of this.#kinds) {
       for (const [index, outcome] of OUTCOMES.entries()) {
@@ -92,7 +91,7 @@ export class RequestMetrics {
     writer.metric("ringhold_reads_total", "counter", "Client reads answered, by hit or miss");
     writer.sample("ringhold_reads_total", { result: "hit" }, this.#hits);
     writer.sample("ringhold_reads_total", { result: "miss" }, this.#misses);
-    this.hotKeys.write(writer, grants);
+    this.hotKeys.write(writer, options);
     const name = "ringhold_request_seconds";
     writer.metric(name, "histogram", "Request latency within the node, from arrival to reply");
     for (const [kind, { buckets, sumMs }] of this.#kinds) {

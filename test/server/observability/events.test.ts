@@ -138,6 +138,7 @@ describe("metricsPage", () => {
     peerLinks: 3,
     messagesDroppedTotal: 4,
     refusalsTotal: new Map([["ERR_UNAUTHORIZED", 5]]),
+    connectionUsage: { total: 0.1, address: 0.2 },
     deniedTotal: 6,
     loopLateMsMax: 12,
   };
