@@ -2,20 +2,31 @@
 
 import type { LookupAddress } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
-import { sharedLookup } from "../../io/network/shared-lookup.ts";
+import { forgetLookup, sharedLookup } from "../../io/network/shared-lookup.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
 const LOOKUP_MS_MAX = 2_000;
 /** A DNS name with more addresses than this is rejected. */
 const NAME_ADDRESSES_MAX = 256;
+const OPTIONS = Object.freeze({ all: true, verbatim: true });
 
-/** @throws {CacheError} ERR_UNREACHABLE when the name has no address or too many, or the lookup times out */
+/**
+ * Never returns an answer that an earlier call has returned, because seed discovery counts each as evidence.
+ *
+ * @throws {CacheError} ERR_UNREACHABLE when the name has no address or too many, or the lookup times out
+ */
 export function lookUp(host: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     const fail = (problem: string) => reject(new CacheError("ERR_UNREACHABLE", `${host}: ${problem}`));
-    const timer = setTimeout(() => fail(`the DNS lookup timed out after ${LOOKUP_MS_MAX} ms`), LOOKUP_MS_MAX);
+    let isLate = false;
+    const timer = setTimeout(() => {
+      isLate = true;
+      fail(`the DNS lookup timed out after ${LOOKUP_MS_MAX} ms`);
+    }, LOOKUP_MS_MAX);
     const onEnd = (error: NodeJS.ErrnoException | null, found: readonly LookupAddress[]): void => {
+      if (isLate) return;
       clearTimeout(timer);
+      forgetLookup(host, OPTIONS);
       if (error !== null) {
         const code = error.code ?? error.message;
         const problem =
@@ -24,8 +35,6 @@ export function lookUp(host: string): Promise<readonly string[]> {
       } else if (found.length > NAME_ADDRESSES_MAX) fail(`it has more than ${NAME_ADDRESSES_MAX} addresses`);
       else resolve([...new Set(found.map(({ address }) => address))]);
     };
-    sharedLookup(host, { all: true, verbatim: true }, (error, found) =>
-      onEnd(error, found as LookupAddress[]),
-    );
+    sharedLookup(host, OPTIONS, (error, found) => onEnd(error, found as LookupAddress[]));
   });
 }
