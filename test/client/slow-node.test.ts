@@ -2,7 +2,7 @@
 // node, and later return to it automatically.
 
 import { describe, expect, test } from "vitest";
-import type { CallRequest } from "../../src/client/state-machine-types.ts";
+import type { CallReply, CallRequest } from "../../src/client/state-machine-types.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import { Harness, type ScriptedNode } from "./core-harness.ts";
 
@@ -260,6 +260,36 @@ describe("ClientCore with a write that waits for its key", () => {
       harness.advance(ms);
 
       expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    },
+  );
+});
+
+describe("ClientCore with busy nodes, of which one freezes with a backlog", () => {
+  test.each([
+    ["get", 300, 40, 300],
+    ["get", 1_000, 40, 250],
+    ["set", 300, 35, 300],
+    ["set", 1_000, 40, 250],
+  ] as const)(
+    "answers each %s with a timeout of %i, at a latency of %i, within %i ms",
+    (kind, timeoutMs, latencyMs, ms) => {
+      const harness = Harness.connected();
+      warmUp(harness);
+      const frozen = harness.node("n1");
+      const [late, ...keys] = keysOwnedBy(harness, frozen, 21) as [string, ...string[]];
+      for (const node of harness.nodes) {
+        node.answer = (request) => ("key" in request && request.key === late ? 130 : latencyMs);
+        harness[kind](keysOwnedBy(harness, node, 1)[0]!);
+      }
+      harness.advance(135);
+      frozen.mode = "silent";
+
+      const callIds = keys.map((key) => harness[kind](key, timeoutMs));
+      harness.advance(ms);
+
+      expect(new Set(callIds.map((id) => (harness.result(id) as CallReply)?.kind))).toEqual(
+        new Set([kind === "get" ? "got" : "written"]),
+      );
     },
   );
 });
