@@ -68,8 +68,15 @@ export class ReadThrough {
     const closing = new AbortController();
     this.#outages = new ReplicaOutages({
       nowMs: () => driver.nowMs(),
-      after: (ms, run) => cancelling(setTimeout(run, ms).unref()),
       replicasOf: (key) => driver.core.view.preferenceList(slotOfKey(key)).join(),
+      areReplicasMissing(key) {
+        const { view } = driver.core;
+        const replicas = view.preferenceList(slotOfKey(key));
+        const alive = replicas.filter((id) => view.member(id)?.liveness === "alive").length;
+        return (driver.options.read ?? view.defaultRead) === "quorum"
+          ? 2 * alive <= replicas.length
+          : alive === 0;
+      },
       probe: async (key) => {
         const { read, timeoutMs } = driver.options;
         const askedMs = driver.nowMs();
@@ -94,6 +101,7 @@ export class ReadThrough {
           if (request.kind === "write") traceFailure({ operation: "store", key: request.key }, error);
           throw error;
         });
+        if (reply.kind === "claimed") this.#outages.answered(reply.key);
         if (reply.kind === "claimed" && reply.status === "fresh") this.#recordExpiry(reply.key, reply);
         return reply;
       },
@@ -127,8 +135,7 @@ export class ReadThrough {
     const read = () => this.#readValue(plan, get);
     inFlight.begin();
     try {
-      const outage = near === undefined ? this.#outages.check(key) : undefined;
-      if (outage !== undefined && (await outage)) {
+      if (near === undefined && this.#outages.isDown(key)) {
         this.stats.read(false);
         return await this.#loader.fetch({ ...plan, spentMs: plan.timeoutMs }, signal);
       }
@@ -204,6 +211,7 @@ export class ReadThrough {
         this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, SUB_CALL));
       });
       this.#recordExpiry(key, reply as GetReply);
+      this.#outages.answered(key);
       return reply as GetReply;
     } catch (error) {
       if (isOutage(error)) void this.#outages.suspect(key);
