@@ -2,8 +2,12 @@
 // A key that returns while its ghost exists was evicted too early, and goes straight to the main queue.
 //
 // It is a hash table with buckets of four 32-bit items: 16 bits of the key's hash, and 16 of a clock that
-// ticks 256 times per window (the number of evictions to remember). A full bucket drops its oldest item. A
-// hash collision merely admits a key to the main queue too early.
+// ticks 256 times per window. A hash collision merely admits a key to the main queue too early.
+//
+// The window is measured in bytes: a ghost lasts until as much was evicted as the store holds, so a key is
+// recalled if it would have fitted. The table has room for as many keys as the store holds. If the evicted
+// values are smaller than the stored ones, it therefore keeps only a sample of them. A full bucket refuses
+// the new ghost: if it dropped its oldest, none would last until a key that is read in a cycle returns.
 
 import { mix32 } from "../../base/hashing/hash.ts";
 
@@ -16,8 +20,8 @@ const ITEMS_MIN = 64;
 /** S3-FIFO's ghost queue: remembers the hashes of recently evicted keys. Operations take constant time. */
 export class GhostQueue {
   #items = new Uint32Array(0);
-  #window = 0;
-  #remembered = 0;
+  /** The time in ticks, with its fraction. */
+  #clock = 0;
   #tick = 1;
 
   get bytes(): number {
@@ -29,33 +33,25 @@ export class GhostQueue {
     return itemsFor(entries) * BYTES_PER_ITEM;
   }
 
-  /** Sets how many evicted keys are remembered. The table is emptied if it must be resized for that. */
-  setWindow(entries: number): void {
-    this.#window = entries;
+  /** Makes room for the ghosts of a store with this many entries. Empties the table if it must be resized. */
+  resize(entries: number): void {
     const items = itemsFor(entries);
     if (items <= this.#items.length && items * 4 > this.#items.length) return;
     this.#items = new Uint32Array(items);
   }
 
-  remember(hash: number): void {
-    const ticks = ++this.#remembered * TICKS_PER_WINDOW;
-    if (ticks >= this.#window) {
-      this.#remembered = 0;
-      // The clock wraps around to 1, because 0 marks an empty item in the table.
-      this.#tick = this.#tick === TICK_MASK ? 1 : this.#tick + 1;
-    }
+  /** Remembers an evicted key, whose entry took this `share` (0 to 1) of the bytes that can be evicted. */
+  remember(hash: number, { share }: { readonly share: number }): void {
+    this.#clock = (this.#clock + share * TICKS_PER_WINDOW) % TICK_MASK;
+    // Ticks start at 1, because 0 marks an empty item in the table.
+    this.#tick = Math.floor(this.#clock) + 1;
     const mixed = mix32(hash);
     const start = this.#bucket(mixed);
-    let oldest = start;
-    let oldestAge = -1;
     for (let at = start; at < start + BUCKET; at++) {
-      const age = this.#items[at] === 0 ? TICK_MASK + 1 : this.#age(this.#items[at]!);
-      if (age > oldestAge) {
-        oldest = at;
-        oldestAge = age;
-      }
+      if (this.#isGhost(this.#items[at]!)) continue;
+      this.#items[at] = ((tagOf(mixed) << 16) | this.#tick) >>> 0;
+      return;
     }
-    this.#items[oldest] = ((tagOf(mixed) << 16) | this.#tick) >>> 0;
   }
 
   /** Whether the key with this hash was evicted recently. If so, removes it from the ghost queue. */
@@ -66,7 +62,7 @@ export class GhostQueue {
     const tag = tagOf(mixed);
     for (let at = start; at < start + BUCKET; at++) {
       const item = this.#items[at]!;
-      if (item === 0 || item >>> 16 !== tag || this.#age(item) > TICKS_PER_WINDOW) continue;
+      if (item >>> 16 !== tag || !this.#isGhost(item)) continue;
       this.#items[at] = 0;
       return true;
     }
@@ -77,8 +73,9 @@ export class GhostQueue {
     return (mixed & (this.#items.length / BUCKET - 1)) * BUCKET;
   }
 
-  #age(item: number): number {
-    return (this.#tick - (item & TICK_MASK)) & TICK_MASK;
+  /** Whether the item is in use, and its window has not passed. */
+  #isGhost(item: number): boolean {
+    return item !== 0 && ((this.#tick - (item & TICK_MASK)) & TICK_MASK) <= TICKS_PER_WINDOW;
   }
 }
 

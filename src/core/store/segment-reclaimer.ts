@@ -10,6 +10,9 @@
 //   The rest are evicted, and the ghost queue remembers those evicted from the small queue. The queues of
 //   pinned entries, locks and transactions are only ever compacted.
 //
+// In the paper, only new arrivals push values out of the main queue. Values that nobody reads would then stay
+// for good while no new value is read soon after its write. So the main queue also gets a turn now and then.
+//
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
 import { GhostQueue } from "./ghost-queue.ts";
@@ -20,6 +23,11 @@ import type { SegmentPool } from "./segment-pool.ts";
 
 /** The share of evictable bytes in S3-FIFO's small (probationary) queue. */
 const SMALL_SHARE = 0.1;
+/**
+ * The slowest pace of eviction in the main queue: its present size, while the small queue evicts this many
+ * times the store's contents. With half as many, a small store loses two points of hit ratio.
+ */
+const TURNOVERS_PER_PASS_MAX = 8;
 /** Compaction starts when this share of the log's bytes belongs to deleted or overwritten records. */
 const DEAD_SHARE_MIN = 0.1;
 /** Compact a segment only if this share of it is reclaimable. A smaller gap may be just its unused tail. */
@@ -61,6 +69,8 @@ export class SegmentReclaimer {
   #birth = 0;
   #offset = 0;
   #isEvicting = false;
+  /** How many segments in a row were evicted from the small queue. */
+  #smallTurns = 0;
 
   constructor(recordTable: RecordTable, handlers: ReclaimerHandlers) {
     this.#recordTable = recordTable;
@@ -119,14 +129,11 @@ export class SegmentReclaimer {
 
   #maybeEvict(): boolean {
     const { log } = this.#recordTable;
-    const small = log.liveBytes(SMALL);
-    const main = log.liveBytes(MAIN);
-    const isSmallFull = small > (small + main) * SMALL_SHARE;
-    for (const queue of isSmallFull ? ([SMALL, MAIN] as const) : ([MAIN, SMALL] as const)) {
-      const oldest = log.oldest(queue);
-      if (oldest !== NONE) return this.#begin(oldest, true);
-    }
-    return false;
+    const mainShare = log.liveBytes(MAIN) / this.#evictableBytes();
+    const isMainDue = mainShare >= 1 - SMALL_SHARE || this.#smallTurns * mainShare >= TURNOVERS_PER_PASS_MAX;
+    const oldest = log.oldest(isMainDue ? MAIN : SMALL);
+    this.#smallTurns = isMainDue ? 0 : this.#smallTurns + 1;
+    return oldest !== NONE && this.#begin(oldest, true);
   }
 
   #maybeDropTombstones(): boolean {
@@ -208,11 +215,16 @@ export class SegmentReclaimer {
     const { log } = this.#recordTable;
     const queue = log.queueOf(ref);
     const hash = hashAt(log.wordsOf(ref), log.wordOf(ref));
+    const bytes = this.#evictableBytes();
     this.#handlers.onEvicted(ref);
     this.#recordTable.remove(ref);
-    if (queue !== MAIN) {
-      this.ghosts.setWindow(this.#recordTable.ledger.total);
-      this.ghosts.remember(hash);
-    }
+    if (queue !== SMALL) return;
+    this.ghosts.resize(this.#recordTable.ledger.total);
+    this.ghosts.remember(hash, { share: 1 - this.#evictableBytes() / bytes });
+  }
+
+  #evictableBytes(): number {
+    const { log } = this.#recordTable;
+    return log.liveBytes(SMALL) + log.liveBytes(MAIN);
   }
 }
