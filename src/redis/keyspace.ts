@@ -27,7 +27,7 @@ import type {
   ScanRequest,
   Want,
 } from "../core/messages/requests.ts";
-import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
+import type { Change, Entry, ReadMode, ReadScope, WriteMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
 import { attributesOf } from "../core/shared/entry-attributes.ts";
@@ -85,7 +85,7 @@ export interface CoreKeyspacePorts {
    * Fast path for a read that this node can answer from its own store. Returns {@link NOT_ALONE} if a normal
    * request is needed instead. The entry's bytes are not a copy, so use or copy them at once.
    */
-  getAlone(key: string, read: ReadMode, select?: Uint8Array): Entry | undefined | typeof NOT_ALONE;
+  getAlone(key: string, read: ReadScope, select?: Uint8Array): Entry | undefined | typeof NOT_ALONE;
   /** Strips entry metadata, such as tags, from the value in a read reply. */
   withoutMetadata(reply: GetReply): GetReply;
   /** Whether this node knows that a database other than 0 is in use. */
@@ -190,6 +190,17 @@ export class CoreKeyspace implements Keyspace {
   getStored(key: string, waiter: Waiter): void {
     const { read } = this.#ports;
     this.#start({ kind: "get", id: 0, key, read, want: "value", notAfter: 0 }, waiter, undefined, true);
+  }
+
+  /** Reads this node's own copy, which may lack the latest writes. `undefined` if it has no usable copy. */
+  guess(key: string): Got | undefined {
+    if (this.#refusalOf(key) !== undefined) return undefined;
+    const stored = storedKeyOf(key);
+    const entry = this.#ports.getAlone(stored, "any");
+    if (entry === NOT_ALONE) return undefined;
+    this.#ports.metrics.hotKeys.read(stored);
+    this.#ports.metrics.read(entry !== undefined);
+    return entry === undefined ? NOT_FOUND : withAttributesOf(entry, gotOf(entry, "entry"));
   }
 
   #get(key: string, wanted: Wanted, waiter: Waiter, read: ReadMode): void {

@@ -4,7 +4,7 @@
 import type { Server } from "node:net";
 import type { Address } from "../base/connection/address.ts";
 import { replyWithoutMetadata } from "../core/compatibility/message-downgrade.ts";
-import type { Entry, ReadMode } from "../core/messages/values.ts";
+import type { Entry, ReadScope } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Now } from "../core/state-machine.ts";
 import type { Store } from "../core/store/store.ts";
@@ -72,7 +72,7 @@ function localReader(core: NodeMachine, driver: Driver): RedisServerPorts["getAl
   const clearCachedNow = (): void => {
     cachedNow = undefined;
   };
-  return (key: string, read: ReadMode, select?: Uint8Array): Entry | undefined | typeof NOT_ALONE => {
+  return (key: string, read: ReadScope, select?: Uint8Array): Entry | undefined | typeof NOT_ALONE => {
     if (cachedNow === undefined) {
       cachedNow = driver.look();
       queueMicrotask(clearCachedNow);

@@ -28,6 +28,13 @@ class MapKeyspace implements Keyspace {
   /** A hook that runs before each read and write. */
   before: (what: string) => void = () => {};
 
+  /** This node's own copies. */
+  readonly guesses = new Map<string, GetReply>();
+
+  guess(key: string): GetReply | undefined {
+    return this.guesses.get(key);
+  }
+
   put(key: string, text: string, expiresAt = 0): void {
     const version = (this.entries.get(key)?.version ?? 0) + 1;
     const value = Buffer.from(text);
@@ -129,6 +136,33 @@ describe("runAtomically", () => {
 
     expect(outcome.kind).toBe("done");
     expect(keys.text("n")).toBe("11");
+  });
+
+  test.each([
+    ["only writes if the local copy is current", { isStale: false, writes: true }, ["write n"]],
+    [
+      "runs again if it wrote over a stale local copy",
+      { isStale: true, writes: true },
+      ["write n", "write n", "read n", "write n"],
+    ],
+    ["checks a current local copy if it writes nothing", { isStale: false, writes: false }, ["read n"]],
+    ["runs again if it only read a stale local copy", { isStale: true, writes: false }, ["read n", "read n"]],
+  ])("on one key %s", async (_, { isStale, writes }, expected) => {
+    const keys = new MapKeyspace();
+    keys.put("n", "1");
+    const old = keys.entries.get("n")!;
+    keys.put("n", "2");
+    keys.guesses.set("n", isStale ? old : keys.entries.get("n")!);
+    const requests: string[] = [];
+    keys.before = (what) => requests.push(what);
+    const action = async (view: KeyView) => {
+      const text = await read(view, "n");
+      if (writes) await set(view, "n", `${text}!`);
+      return text;
+    };
+
+    expect(await run(keys, action, { writes: ["n"] })).toEqual({ kind: "done", result: "2" });
+    expect(requests).toEqual(expected);
   });
 
   test("reads a key once, however often it is asked for", async () => {

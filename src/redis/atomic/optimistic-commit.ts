@@ -9,6 +9,9 @@
 //
 // A read-only transaction reads the versions of its keys a second time. If no version has changed, the values
 // are a consistent snapshot.
+//
+// The first attempt on one key runs on this node's own copy, however old. The compare-and-set checks that
+// guess, so the commands take one round between nodes. If they write nothing, a read checks it instead.
 
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import { OUTLINE } from "../../core/collections/selection.ts";
@@ -73,13 +76,23 @@ export async function attempt<T>(
   const { keyspace, context, watched } = atomic;
   const { services } = context;
   const nowMs = services.wallMs();
+  const mayGuess =
+    round === 0 && atomic.writes.length === 1 && watched.size === 0 && keyspace === services.keyspace;
+  let guessed: string | undefined;
   const view = new KeyView({
     nowMs,
     valueBytesMax: services.valueBytesMax,
-    // A default read may keep returning a stale version, which would make every attempt conflict. So retries
-    // and keys under WATCH use quorum reads.
-    fetch: (key, waiter) =>
-      keyspace.get(key, "entry", waiter, round === 0 && !watched.has(key) ? undefined : "quorum"),
+    fetch(key, waiter) {
+      const guess = mayGuess && key === atomic.writes[0] ? services.keyspace.guess(key) : undefined;
+      if (guess !== undefined) {
+        guessed = key;
+        waiter.settle(guess);
+        return;
+      }
+      // A default read may keep returning a stale version, which would make every attempt conflict. So
+      // retries and keys under WATCH use quorum reads.
+      keyspace.get(key, "entry", waiter, round === 0 && !watched.has(key) ? undefined : "quorum");
+    },
   });
   const result = await atomic.run(view, { ...context, services: { ...services, wallMs: () => nowMs } });
   if (view.failure !== undefined) return { kind: "failed", failure: view.failure };
@@ -87,6 +100,11 @@ export async function attempt<T>(
   if ([...watched].some(([key, version]) => (versions.get(key) ?? version) !== version))
     return { kind: "changed" };
   if (view.isTorn) return undefined;
+  if (guessed !== undefined && !(writeSet.has(guessed) && writeSet.size === 1 && view.dropped.size === 0)) {
+    const now = await versionsOf(keyspace, [guessed], "default");
+    if (!(now instanceof Map)) return { kind: "failed", failure: now };
+    if (now.get(guessed) !== versions.get(guessed)) return undefined;
+  }
   const missed = [...versions.keys()].filter((key) => versions.get(key) === 0 && !writeSet.has(key));
   const isAbsent = missed.length === 0 || (await settleMisses(services, view, missed));
   if (isAbsent !== true) return isAbsent === false ? undefined : { kind: "failed", failure: isAbsent };
@@ -168,14 +186,15 @@ export function canWriteSeveral({ keyspace }: Pick<Services, "keyspace">, keys: 
   return keys <= TRANSACTION_KEYS_MAX && keyspace.view.allSupport(TRANSACTIONS);
 }
 
-/** Reads the current version of each key from a quorum of its replicas. An absent key has version 0. */
+/** Reads the current version of each key, from a quorum or in the node's mode. An absent key has 0. */
 export async function versionsOf(
   keyspace: Keyspace,
   keys: readonly string[],
+  read: "quorum" | "default" = "quorum",
 ): Promise<Map<string, number> | Failure> {
   const answers = await askAll(
     keys,
-    (key, waiter) => keyspace.get(key, OUTLINE, waiter, "quorum"),
+    (key, waiter) => keyspace.get(key, OUTLINE, waiter, read === "quorum" ? read : undefined),
     (answer) => (answer.kind === "got" ? { ...answer, value: NO_BYTES } : answer),
   );
   const versions = new Map<string, number>();
