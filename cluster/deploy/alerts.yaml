@@ -30,6 +30,11 @@ groups:
         expr: increase(ringhold_connections_refused_total{code=~"total|address|back-off"}[5m]) > 0
         annotations:
           summary: The node {{ $labels.instance }} refuses clients at its connection limit ({{ $labels.code }}); `ringhold doctor` says what to do.
+      - alert: RingholdRedisClientIsHeldUp
+        expr: rate(ringhold_redis_held_up_seconds_total[5m]) > 0.5
+        for: 5m
+        annotations:
+          summary: A Redis connection to {{ $labels.instance }} is held up by the order of its commands; use --redis-unordered, more connections or the SDK.
       - alert: RingholdClockIsOff
         expr: abs(ringhold_clock_skew_seconds) > 0.5
         for: 1m

@@ -28,6 +28,8 @@ x-environment: &environment
   RINGHOLD_JOIN: cache1:7400,cache2:7400,cache3:7400
   RINGHOLD_SECRET: ${RINGHOLD_SECRET:?must be set to your own secret}
   RINGHOLD_REDIS: 0.0.0.0:6379
+  # Set it to true for an application that shares one Redis connection among its requests: see docs/redis.md.
+  RINGHOLD_REDIS_UNORDERED: ${RINGHOLD_REDIS_UNORDERED:-false}
   RINGHOLD_MEMORY: 256mb
   RINGHOLD_DATA: /data
 

@@ -108,6 +108,18 @@ export interface NodeStatus {
   readonly cpu?: CpuStatus;
   /** The mean event loop lag of an in-process node, while its application is busy. Added after 0.3.0. */
   readonly busyLoopDelayMs?: number;
+  /** Missing if no Redis connection has been held up by its order. Added after 0.7.0. */
+  readonly redisHoldUp?: RedisHoldUp;
+}
+
+/** The periods in which a Redis connection's commands nearly always waited for earlier ones. */
+export interface RedisHoldUp {
+  /** Summed over the node's connections. */
+  readonly msTotal: number;
+  /** The `host:port` of the latest such connection. */
+  readonly client: string;
+  /** What helps, which depends on the node's `redisUnordered` option. */
+  readonly remedy: string;
 }
 
 /** A slot with a tenth or more of a node's entries. */

@@ -7,11 +7,13 @@ import { fastMonotonicMs } from "../io/time/clock.ts";
 import { setImmediate } from "../io/time/real-timers.ts";
 import { ReadWindow } from "./concurrency-window.ts";
 import type { Answer, Keyspace, Waiter, Wanted } from "./keyspace.ts";
-import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
+import type { Ticket } from "./order/command-order.ts";
+import { type CommandSpec, isWrite } from "./protocol/command-table.ts";
 import { CommandError, errorOf, replyToError } from "./protocol/errors.ts";
 import { requireInt64 } from "./protocol/numbers.ts";
 import { ErrorReply, type Reply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
+import type { QueuedTransaction } from "./session.ts";
 
 export interface CallListener {
   /** Called once, when the call has its reply. */
@@ -26,8 +28,10 @@ export class Call implements Waiter {
   readonly spec: CommandSpec;
   readonly request: Request;
   readonly keyspace: Keyspace;
-  /** Whether the call has marked its keys as busy. The connection's later calls on those keys must wait. */
-  isOnKeys = false;
+  /** For EXEC. The connection takes it when it parses the request, because a later MULTI may start first. */
+  transaction: QueuedTransaction | undefined;
+  /** The call's place in its connection's order. */
+  ticket: Ticket<unknown> | undefined;
   /** When the command started, on a monotonic clock; `undefined` if it was refused or only queued. */
   startMs: number | undefined;
   /** Size of the values read, which may exceed the reply's size. Used to adapt the concurrency limit. */
@@ -36,7 +40,6 @@ export class Call implements Waiter {
   #reply: Reply | undefined;
   #convert: Convert | undefined;
   #outcome: ((outcome: boolean | number) => Reply) | undefined;
-  #keyTexts: readonly string[] | undefined;
   #onWritten: (() => void)[] | undefined;
 
   constructor(spec: CommandSpec, request: Request, keyspace: Keyspace, listener: CallListener) {
@@ -98,30 +101,6 @@ export class Call implements Waiter {
     const keys: string[] = [];
     for (let index = from; index < to; index++) keys.push(this.request.key(index));
     return keys;
-  }
-
-  /**
-   * Whether one of the call's keys is in `busy`. Keys are compared as Latin-1 text ({@link Request.text}): it
-   * is cheaper to decode than UTF-8, and different bytes still give different strings.
-   */
-  sharesKey(busy: ReadonlySet<string>): boolean {
-    if (this.spec.hasOneKey) return busy.has(this.request.firstKeyText);
-    return this.#texts().some((text) => busy.has(text));
-  }
-
-  addKeys(busy: Set<string>): void {
-    if (this.spec.hasOneKey) busy.add(this.request.firstKeyText);
-    else for (const text of this.#texts()) busy.add(text);
-  }
-
-  removeKeys(busy: Set<string>): void {
-    if (this.spec.hasOneKey) busy.delete(this.request.firstKeyText);
-    else for (const text of this.#texts()) busy.delete(text);
-  }
-
-  #texts(): readonly string[] {
-    this.#keyTexts ??= keyIndexes(this.spec, this.request).map((index) => this.word(index));
-    return this.#keyTexts;
   }
 
   /** Ends the call with this reply. Does nothing if the call has already ended. */
@@ -199,6 +178,8 @@ const STARTED_PER_TURN = 2_048;
 const PACE_FIRST = 128;
 const PACE_MIN = 16;
 const PROMPT_MS = 40;
+/** A request starts this many operations at once, whatever their answers. */
+export const STARTED_AT_ONCE = 32;
 /** How often {@link retryOnTimeout} runs an operation. */
 const TRIES_MAX = 3;
 
@@ -249,7 +230,8 @@ class FanOut<T> {
     const startedMax = this.#started + this.#perTurn;
     while (
       this.#started < this.#items.length &&
-      this.#started - this.#settled < Math.min(this.#pace, this.#window.count) &&
+      (this.#started < STARTED_AT_ONCE ||
+        this.#started - this.#settled < Math.min(this.#pace, this.#window.count)) &&
       !this.#hasFailed
     ) {
       if (this.#started === startedMax) {
@@ -282,7 +264,7 @@ class FanOut<T> {
 }
 
 /** Copies a read result's value out of its reused buffer, so that the result can be kept for later. */
-function copyOf(answer: Answer): Answer {
+export function copyOf(answer: Answer): Answer {
   if (answer.kind !== "got" || answer.value.length === 0) return answer;
   return { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
 }

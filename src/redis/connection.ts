@@ -2,14 +2,13 @@
 //
 // Invariants:
 // 1. Replies are sent in request order.
-// 2. Requests take effect in the order sent: one starts after all earlier ones have ended. There are two
-//    exceptions. Consecutive reads of different keys run concurrently, and consecutive plain writes queue in
-//    `ordered-writes.ts`. With `isUnordered`, all requests on different keys run concurrently.
+// 2. Requests take effect in the order that the mode promises (`order/command-claims.ts`). Nothing is parsed
+//    while a request runs alone, because it may change how the next one is understood.
 // 3. Backpressure on input: at most `RUNNING_MAX` requests run, fewer if replies are large. The next request
 //    is parsed only when there is room, and the socket is paused while unparsed input waits. A connection's
 //    memory is therefore bounded, whatever the client sends.
-// 4. Backpressure on output: no request starts while the client is not reading its replies. `push-backlog.ts`
-//    bounds the push messages that pile up.
+// 4. Backpressure on output: no request is parsed while the client is not reading its replies.
+//    `push-backlog.ts` bounds the push messages that pile up.
 // 5. When a request fails in an outage, the writes already received behind it fail without running.
 //    Otherwise each would wait for its own deadline in turn, and could overtake the failed one.
 
@@ -20,12 +19,24 @@ import { ignoreError } from "../io/network/ignore-socket-error.ts";
 import { fastMonotonicMs } from "../io/time/clock.ts";
 import { clearTimeout, nextTurn, setTimeout } from "../io/time/real-timers.ts";
 import { checkAccess } from "./authorization.ts";
-import { Call, type CallListener } from "./command-call.ts";
+import { Call, type CallListener, STARTED_AT_ONCE } from "./command-call.ts";
 import type { Context, Handler, Services } from "./command-context.ts";
+import type { Command } from "./command-registry.ts";
 import { runHandler } from "./commands/transactions.ts";
 import { ReadWindow } from "./concurrency-window.ts";
 import { endSocket } from "./graceful-close.ts";
 import type { Keyspace } from "./keyspace.ts";
+import {
+  ALONE,
+  type ClaimRules,
+  commandClaim,
+  NO_KEYS,
+  PLAIN_WRITE,
+  transactionClaim,
+} from "./order/command-claims.ts";
+import { type Claim, CommandOrder } from "./order/command-order.ts";
+import { HoldUpMeter } from "./order/hold-up-meter.ts";
+import { SharedLookups } from "./order/shared-lookups.ts";
 import { type BatchPolicy, isPlainWrite, OrderedWrites } from "./ordered-writes.ts";
 import { type CommandSpec, fitsArity, isOnData, isWrite } from "./protocol/command-table.ts";
 import {
@@ -51,10 +62,13 @@ import {
 import { Request } from "./protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
 import type { PushBacklog } from "./push-backlog.ts";
-import { isSubscriber, type Queued, type Session, type Tracking } from "./session.ts";
+import type { RequestMetrics } from "./server-dependencies.ts";
+import { isSubscriber, type Queued, type Session, type Tracking, takeTransaction } from "./session.ts";
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */
 const RUNNING_MAX = 512;
+/** With this many requests waiting for their keys, the connection counts as waiting. */
+const WAITING_HIGH = 32;
 /** Backpressure: with more unsent reply bytes than this, the connection starts no new requests. */
 const OUTPUT_BYTES_HIGH = 1024 * 1024;
 /** A push message of this size is shared among its receivers. Smaller ones are sent in such chunks. */
@@ -77,13 +91,11 @@ const UNAUTHENTICATED_LIMITS: RequestLimits = {
 const NO_AUTH = new ErrorReply("NOAUTH Authentication required.");
 const LOADING = new ErrorReply("LOADING Ringhold is joining its cluster");
 
-/** A command's specification together with its handler. */
-export interface Command {
-  readonly spec: CommandSpec;
+/** A parsed request. Its call has already ended if the request was refused or only queued. */
+interface Step {
+  readonly call: Call;
   readonly handler: Handler;
-  readonly subcommands: ReadonlyMap<string, Command>;
-  /** Whether this command may run concurrently with commands on other keys. */
-  readonly isOnKeys: boolean;
+  readonly claim: Claim;
 }
 
 export interface ConnectionPorts {
@@ -94,6 +106,8 @@ export interface ConnectionPorts {
   /** Whether requests on different keys may take effect in any order. */
   readonly isUnordered: boolean;
   readonly batches: BatchPolicy;
+  readonly metrics: RequestMetrics;
+  nowMs(): number;
   /** Returns the size of a key's value; `undefined` if this node is not a replica of the key. */
   localSize(key: string): number | undefined;
   commandOf(request: Request): Command | undefined;
@@ -101,6 +115,8 @@ export interface ConnectionPorts {
   wake(connection: Connection): void;
   /** Calls {@link Connection.wake} on a paused connection once the node has fewer operations in flight. */
   hold(connection: Connection): void;
+  /** Reports a period in which the connection's requests nearly always waited for earlier ones. */
+  onHeldUp(connection: Connection, ms: number): void;
   onClose(connection: Connection): void;
 }
 
@@ -132,23 +148,22 @@ export class Connection implements Session, CallListener {
   readonly #context: Context;
   readonly #parser: RequestParser;
   readonly #writer = new ReplyWriter();
-  /** In-flight requests in order. A request that has ended waits for earlier ones. */
+  /** The requests that are in the order or have ended, as sent. A reply waits for earlier ones. */
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
+  readonly #order = new CommandOrder<Step>();
+  readonly #rules: ClaimRules;
   readonly #writes: OrderedWrites;
+  readonly #lookups: SharedLookups;
+  readonly #holdUps: HoldUpMeter;
   /** Bytes received so far, and how many had been received at the latest outage (invariant 5). */
   #receivedBytes = 0;
   #outageBytes = 0;
   #outageReply: unknown;
   /** Whether `#writer` holds a push message. */
   #hasPush = false;
-  readonly #busyKeys = new Set<string>();
-  /** Number of running calls that have `isOnKeys` set. A call without that flag always runs alone. */
-  #runningOnKeys = 0;
-  /** The next parsed request, which waits until the in-flight requests that it conflicts with have ended. */
-  #next: { readonly command: Command; readonly call: Call } | undefined;
-  /** The call whose handler is executing now. A call that ends synchronously can skip `#running`. */
-  #starting: Call | undefined;
+  /** The next parsed request, until the order admits it. */
+  #next: Step | undefined;
   #access: Access | undefined;
   #isAwake = false;
   #isPaused = false;
@@ -164,6 +179,9 @@ export class Connection implements Session, CallListener {
     this.#socket = socket;
     this.#ports = ports;
     this.#writes = new OrderedWrites(ports.services.keyspace, ports.batches, ports.localSize);
+    this.#lookups = new SharedLookups(ports.services.keyspace, ports.metrics);
+    this.#rules = { isUnordered: ports.isUnordered, scripts: ports.services.scriptCache };
+    this.#holdUps = new HoldUpMeter(ports.nowMs, (ms) => ports.onHeldUp(this, ms));
     this.#context = { session: this, services: ports.services };
     this.#access = ports.services.isSecured ? undefined : OPEN_ACCESS;
     this.#parser = new RequestParser(this.#access === undefined ? UNAUTHENTICATED_LIMITS : ports.limits);
@@ -244,12 +262,15 @@ export class Connection implements Session, CallListener {
   callDone(call: Call): void {
     if (call.startMs !== undefined) {
       this.#ports.services.statistics.ended(call, fastMonotonicMs() - call.startMs, this);
-      if (!this.#ports.isUnordered && isOutageReply(call.reply)) {
+      if (!isOutageReply(call.reply)) this.#holdUps.countCommand();
+      else if (!this.#ports.isUnordered) {
         this.#outageBytes = this.#receivedBytes;
         this.#outageReply = call.reply;
       }
     }
-    if (call === this.#starting) return;
+    // Without a ticket, the call has ended within `#admit`, which takes care of the reply.
+    if (call.ticket === undefined) return;
+    this.#order.leave(call.ticket);
     // The buffer of a value reply is reused after this method returns, so write the value or copy it now.
     if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
     else call.keep();
@@ -275,6 +296,7 @@ export class Connection implements Session, CallListener {
   #receive(chunk: Buffer): void {
     if (this.#isClosed || this.#isEnding) return;
     this.#parser.push(chunk);
+    this.#lookups.noteArrival();
     this.#receivedBytes += chunk.length;
     this.lastMs = this.#ports.services.wallMs();
     this.#process();
@@ -282,20 +304,35 @@ export class Connection implements Session, CallListener {
   }
 
   #process(): void {
-    while (!this.#isEnding && !this.#isClosed) {
-      if (this.#next === undefined && !this.#parseNext()) break;
-      const next = this.#next;
-      if (next === undefined) continue;
-      if (!this.#mayStart(next.command, next.call)) break;
-      this.#next = undefined;
-      this.#start(next.command, next.call);
+    while (!this.#isClosed) {
+      const ready = this.#order.takeReady();
+      if (ready !== undefined) this.#start(ready);
+      else if (!this.#maybeAdmitNext()) break;
     }
+    this.#holdUps.update(this.#isWaitingForOrder());
     this.#readOrPause();
+  }
+
+  #maybeAdmitNext(): boolean {
+    if (this.#isEnding || (this.#next === undefined && !this.#parseNext())) return false;
+    const next = this.#next!; // parsed above or before
+    // A request such as HELLO changes how replies are written, so the earlier ones must be written first.
+    if (next.claim === ALONE ? this.#running.length > 0 : !this.#order.admits(next.claim)) return false;
+    this.#next = undefined;
+    this.#admit(next);
+    return true;
+  }
+
+  #isWaitingForOrder(): boolean {
+    if (this.#order.isExclusive) return this.#parser.pendingBytes > 0;
+    return (
+      this.#next !== undefined || this.#order.waitingCount >= Math.min(WAITING_HIGH, this.#window.count / 2)
+    );
   }
 
   /** Parses one more request into `#next`, and returns whether there was one. */
   #parseNext(): boolean {
-    if (this.#running.length >= this.#window.count) return false;
+    if (this.#order.isExclusive || this.#running.length >= this.#window.count) return false;
     if (this.#ports.services.keyspace.isFull) {
       this.#isHeld = true;
       this.#ports.hold(this);
@@ -318,54 +355,66 @@ export class Connection implements Session, CallListener {
       this.#isEnding = true;
       return false;
     }
-    if (request === OVERSIZED) this.#refuseOversized();
-    else this.#take(request);
+    this.#ports.services.counters.commandsTotal++;
+    this.#next = request === OVERSIZED ? this.#refuseOversized() : this.#take(request);
     return true;
   }
 
-  #refuseOversized(): void {
-    const { services, limits } = this.#ports;
-    services.counters.commandsTotal++;
-    if (this.queue !== undefined) this.isQueueBroken = true;
-    const call = new Call(NO_SPEC, Request.of([]), services.keyspace, this);
-    this.#next = { command: BARRIER, call };
+  #refuseOversized(): Step {
+    const { limits } = this.#ports;
     const bounds = `a value may have ${limits.argumentBytesMax} bytes, a request ${limits.requestBytesMax}`;
     const count = `a command may have ${limits.argumentsMax} arguments`;
-    call.done(new ErrorReply(`ERR request too large: ${bounds} (--value-bytes-max raises both); ${count}`));
+    return this.#answered(
+      new ErrorReply(`ERR request too large: ${bounds} (--value-bytes-max raises both); ${count}`),
+    );
   }
 
-  #take(request: Request): void {
-    const { services } = this.#ports;
-    services.counters.commandsTotal++;
+  #take(request: Request): Step {
     const command = this.#ports.commandOf(request);
     const spec = command?.spec ?? NO_SPEC;
-    const call = new Call(spec, request, this.#keyspaceFor(spec, request), this);
+    const tracked = this.#trackedKeyspace(spec);
     this.lastCommand = spec.name;
     const problem = this.#validate(command, request);
     if (command === undefined || problem !== undefined) {
-      if (command !== undefined) services.statistics.rejected(spec);
-      // An invalid request inside MULTI makes EXEC fail.
-      if (this.queue !== undefined) this.isQueueBroken = true;
-      this.#next = { command: BARRIER, call };
-      call.done(problem ?? unknownCommand(request.all));
-    } else if (this.queue !== undefined && !OUTSIDE_QUEUE.has(spec.name)) {
-      this.#next = { command: BARRIER, call };
-      call.done(this.#enqueue(spec, request));
-    } else {
-      this.#next = { command, call };
+      if (command !== undefined) this.#ports.services.statistics.rejected(spec);
+      return this.#answered(problem ?? unknownCommand(request.all));
     }
+    if (this.queue !== undefined && !OUTSIDE_QUEUE.has(spec.name))
+      return this.#answered(this.#enqueue(spec, request));
+    const call = new Call(spec, request, tracked ?? this.#keyspaceFor(command, request), this);
+    if (spec.name === "exec") call.transaction = takeTransaction(this);
+    return { call, handler: command.handler, claim: this.#claimOf(call) };
   }
 
-  #keyspaceFor(spec: CommandSpec, request: Request): Keyspace {
+  /** The step of a request that does not run. An error inside MULTI makes EXEC fail. */
+  #answered(reply: Reply): Step {
+    if (this.queue !== undefined && reply instanceof ErrorReply) this.isQueueBroken = true;
+    const call = new Call(NO_SPEC, NO_REQUEST, this.#ports.services.keyspace, NO_LISTENER);
+    call.done(reply);
+    return { call, handler: NO_HANDLER, claim: NO_KEYS };
+  }
+
+  #keyspaceFor({ spec, isLookup }: Command, request: Request): Keyspace {
+    if (isLookup && (spec.hasOneKey || request.length - 1 <= STARTED_AT_ONCE)) return this.#lookups;
     const { services, isUnordered } = this.#ports;
+    return !isUnordered && isPlainWrite(spec, request) ? this.#writes : services.keyspace;
+  }
+
+  /** The keyspace of a connection with client-side caching; `undefined` for any other. */
+  #trackedKeyspace(spec: CommandSpec): Keyspace | undefined {
     const { tracking } = this;
-    if (tracking === undefined)
-      return !isUnordered && isPlainWrite(spec, request) ? this.#writes : services.keyspace;
-    const keyspace = services.tracker.keyspaceOf(this, spec.isReadOnly || spec.name === "exec");
+    if (tracking === undefined) return undefined;
+    const keyspace = this.#ports.services.tracker.keyspaceOf(this, spec.isReadOnly || spec.name === "exec");
     // CLIENT CACHING applies to the next command, or to a whole transaction.
     const isKept = spec.container === "client" || spec.name === "multi" || this.queue !== undefined;
     if (!isKept || spec.name === "exec" || spec.name === "discard") tracking.isExcepted = false;
     return keyspace;
+  }
+
+  #claimOf(call: Call): Claim {
+    if (call.keyspace === this.#writes) return PLAIN_WRITE;
+    if (call.transaction !== undefined) return transactionClaim(call.transaction, this.#rules);
+    return commandClaim(call, call.keyspace === this.#lookups, this.#rules);
   }
 
   /** Returns the error reply if the request may not run, and otherwise `undefined`. */
@@ -400,19 +449,17 @@ export class Connection implements Session, CallListener {
   #enqueue(spec: CommandSpec, request: Request): Reply {
     const queue = this.queue!;
     const bytes = request.bytes + 32 * request.length;
-    const refuse = (text: string): Reply => {
-      this.isQueueBroken = true;
-      return new ErrorReply(text);
-    };
-    if (NOT_IN_QUEUE.has(spec.name)) return refuse("ERR Command not allowed inside a transaction");
+    if (NOT_IN_QUEUE.has(spec.name)) return new ErrorReply("ERR Command not allowed inside a transaction");
     if (spec.name === "select") {
       // Refuse an invalid SELECT here: the commands queued after it would run on the wrong database.
       const index = parseInt64(request.text(1));
       const error = index === undefined ? NOT_AN_INTEGER : this.#selectError(Number(index));
-      if (error !== undefined) return refuse(error);
+      if (error !== undefined) return new ErrorReply(error);
     }
     if (queue.length >= QUEUE_MAX || this.queueBytes + bytes > QUEUE_BYTES_MAX)
-      return refuse(`ERR a transaction may hold at most ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`);
+      return new ErrorReply(
+        `ERR a transaction may hold at most ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`,
+      );
     // Copy the arguments, so that a long-lived transaction does not keep whole input chunks in memory.
     queue.push({ spec, request: Request.of(request.all) });
     this.queueBytes += bytes;
@@ -423,55 +470,35 @@ export class Connection implements Session, CallListener {
     return selectError(index, this.#ports.services.isCluster);
   }
 
-  #mayStart({ isOnKeys }: Command, call: Call): boolean {
-    const { length } = this.#running;
-    if (length === 0) return true;
-    const first = this.#running[0]!;
-    if (isOnKeys && call.keyspace === this.#writes) return first.keyspace === this.#writes;
-    if (!isOnKeys || this.#runningOnKeys < length) return false;
-    if (!this.#ports.isUnordered && !(call.spec.isReadOnly && first.spec.isReadOnly)) return false;
-    return !call.sharesKey(this.#busyKeys);
-  }
-
-  #start(command: Command, call: Call): void {
-    const isAlone = this.#running.length === 0;
+  #admit(step: Step): void {
+    const { call, claim } = step;
     const isBehindOutage = this.#receivedBytes - this.#parser.pendingBytes <= this.#outageBytes;
     if (isBehindOutage && isWrite(call.spec)) call.done(errorOf(notRunAfter(this.#outageReply), true));
-    if (!call.isDone) {
-      call.startMs = fastMonotonicMs();
-      // Set the request's database only now: an earlier EXEC may have run a SELECT since it was parsed.
-      call.request.database = this.database;
-      this.#starting = call;
-      runHandler(command.handler, call, this.#context);
-      this.#starting = undefined;
-    }
-    if (call.isDone && isAlone) {
+    // Fast path: a lone request that ends at once, such as a local read, never enters the order.
+    const isLone = this.#running.length === 0;
+    if (isLone && !call.isDone) this.#start(step);
+    if (isLone && call.isDone) {
       this.#writeReply(call);
       return;
     }
-    if (call.isDone) call.keep();
     this.#running.push(call);
-    if (!command.isOnKeys || call.keyspace === this.#writes) return;
-    call.isOnKeys = true;
-    this.#runningOnKeys++;
-    call.addKeys(this.#busyKeys);
+    if (call.isDone) return;
+    call.ticket = this.#order.enter(step, claim);
+    if (!isLone && call.ticket.blockers === 0) this.#start(step);
+  }
+
+  #start({ call, handler }: Step): void {
+    call.startMs = fastMonotonicMs();
+    call.request.database = this.database;
+    runHandler(handler, call, this.#context);
   }
 
   #writeEnded(): void {
-    const isAll = this.#running.every(({ isDone }) => isDone);
-    if (isAll && this.#runningOnKeys > 0) {
-      this.#runningOnKeys = 0;
-      this.#busyKeys.clear();
-    }
     let ended = 0;
     while (ended < this.#running.length && this.#running[ended]!.isDone) {
       const call = this.#running[ended]!;
       this.#writeReply(call);
       call.written();
-      if (call.isOnKeys && !isAll) {
-        this.#runningOnKeys--;
-        call.removeKeys(this.#busyKeys);
-      }
       ended++;
     }
     this.#running.splice(0, ended);
@@ -534,7 +561,9 @@ const NO_SPEC: CommandSpec = {
   ...{ group: "", since: "", summary: "", subcommands: new Map() },
   ...{ isReadOnly: false, hasOneKey: false },
 };
-const BARRIER: Command = { spec: NO_SPEC, handler: () => undefined, subcommands: new Map(), isOnKeys: false };
+const NO_REQUEST = Request.of([]);
+const NO_HANDLER: Handler = () => undefined;
+const NO_LISTENER: CallListener = { callDone: () => {} };
 
 /** Commands that run immediately inside MULTI instead of being queued. */
 const OUTSIDE_QUEUE = new Set(["exec", "discard", "multi", "watch", "reset", "quit"]);

@@ -27,7 +27,7 @@ import type { ClientReply } from "../core/messages/replies.ts";
 import type { PollRequest } from "../core/messages/subscriptions.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
 import type { Input } from "../core/state-machine.ts";
-import type { NodeStatus } from "../core/status.ts";
+import type { NodeStatus, RedisHoldUp } from "../core/status.ts";
 import { CONNECTION_LIMITS } from "../io/flow-control/connection-limits.ts";
 import type { Access } from "../io/links/link.ts";
 import { storedKeyOf } from "../io/long-redis-keys.ts";
@@ -37,29 +37,16 @@ import { EditQueue } from "./atomic/edit-queue.ts";
 import { SlotWatch } from "./caching/slot-subscriptions.ts";
 import { Tracker } from "./caching/tracking.ts";
 import { ClusterMap } from "./cluster-map.ts";
-import { COLLECTION_HANDLERS } from "./collections/collection-handlers.ts";
-import { type Handler, newCounters, type Services } from "./command-context.ts";
+import { newCounters, type Services } from "./command-context.ts";
+import { newCommandFinder } from "./command-registry.ts";
 import { CommandStatistics } from "./command-statistics.ts";
-import { BIT_COMMANDS } from "./commands/bit-commands.ts";
-import { CLUSTER_COMMANDS } from "./commands/cluster-commands.ts";
-import { CONNECTION_COMMANDS } from "./commands/connection-commands.ts";
-import { INTROSPECTION } from "./commands/introspection.ts";
-import { KEY_COMMANDS } from "./commands/keys.ts";
-import { PUB_SUB_COMMANDS } from "./commands/pub-sub-commands.ts";
-import { LISTING_COMMANDS } from "./commands/scan-commands.ts";
-import { SCRIPT_COMMANDS } from "./commands/scripts.ts";
-import { SERVER_COMMANDS } from "./commands/server-commands.ts";
-import { STRING_COMMANDS } from "./commands/strings.ts";
-import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./commands/transactions.ts";
-import { type Command, Connection, type ConnectionPorts } from "./connection.ts";
+import { Connection, type ConnectionPorts } from "./connection.ts";
 import { Databases } from "./databases.ts";
 import { endSocket } from "./graceful-close.ts";
 import { KeyScan } from "./key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
 import { KeyspaceNotifications } from "./keyspace-notifications.ts";
 import { BatchPolicy } from "./ordered-writes.ts";
-import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
-import { hashOfName, type Request } from "./protocol/request.ts";
 import { PubSub } from "./pub-sub.ts";
 import { PubSubQueries } from "./pub-sub-queries.ts";
 import { PushBacklog } from "./push-backlog.ts";
@@ -156,6 +143,7 @@ export class RedisServerHandle {
   #isTurnDue = false;
   /** Connections paused by backpressure, until the node has fewer operations in flight. */
   readonly #held = new Set<Connection>();
+  #holdUp: RedisHoldUp | undefined;
   #lastId = 0;
   #isDraining = false;
 
@@ -213,7 +201,10 @@ export class RedisServerHandle {
         // An argument that is too large is skipped with an error reply. Above 512 MiB, the connection closes.
         skippedBytesMax: 512 * 1024 * 1024,
       },
-      commandOf: commandOf(commandTable()),
+      commandOf: newCommandFinder(),
+      metrics,
+      nowMs,
+      onHeldUp: (connection, ms) => this.#noteHeldUp(connection, ms),
       wake: (connection) => this.#wake(connection),
       hold: (connection) => this.#held.add(connection),
       onClose: (connection) => {
@@ -233,8 +224,13 @@ export class RedisServerHandle {
   }
 
   /** Connection and command counts, for the node's metrics. */
-  get counts(): { readonly connections: number; readonly commandsTotal: number } {
-    return { connections: this.#connections.size, commandsTotal: this.#counters.commandsTotal };
+  get counts(): Readonly<Record<"connections" | "commandsTotal" | "heldUpMs", number>> {
+    const { commandsTotal } = this.#counters;
+    return { connections: this.#connections.size, commandsTotal, heldUpMs: this.#holdUp?.msTotal ?? 0 };
+  }
+
+  get holdUp(): RedisHoldUp | undefined {
+    return this.#holdUp;
   }
 
   /** Whether every accepted request has been answered. */
@@ -346,6 +342,17 @@ export class RedisServerHandle {
     socket.once("close", () => clearTimeout(timer));
   }
 
+  #noteHeldUp({ address: client }: Connection, ms: number): void {
+    const remedy = this.#options.isUnordered
+      ? "use more connections or the SDK, because this one writes one key or hash tag, or sends commands that run alone"
+      : "start the nodes with --redis-unordered, or use more connections or the SDK";
+    if (this.#holdUp === undefined) {
+      const text = `a Redis connection is held up by the order of its commands: ${remedy}`;
+      this.#ports.logger.warn({ client }, text);
+    }
+    this.#holdUp = { msTotal: (this.#holdUp?.msTotal ?? 0) + Math.round(ms), client, remedy };
+  }
+
   #wake(connection: Connection): void {
     this.#awake.push(connection);
     this.#turnSoon();
@@ -455,45 +462,4 @@ export class RedisServerHandle {
       onBug: (error) => logger.error({ err: error }, "internal error in the Redis server: please report it"),
     };
   }
-}
-
-/** Pairs every command specification with its handler. Throws at startup if a handler is missing. */
-function commandTable(): ReadonlyMap<string, Command> {
-  const handlers: Record<string, Handler> = {
-    ...STRING_COMMANDS,
-    ...BIT_COMMANDS,
-    ...KEY_COMMANDS,
-    ...COLLECTION_HANDLERS,
-    ...LISTING_COMMANDS,
-    ...CONNECTION_COMMANDS,
-    ...SCRIPT_COMMANDS,
-    ...SERVER_COMMANDS,
-    ...PUB_SUB_COMMANDS,
-    ...CLUSTER_COMMANDS,
-    ...INTROSPECTION,
-    ...transactionCommands(({ name }) => handlers[name]!),
-  };
-  for (const name of ATOMIC_COMMANDS) handlers[name] = inTransaction(handlers[name]!);
-  const commandFor = (spec: CommandSpec): Command => {
-    const subcommands = new Map([...spec.subcommands].map(([word, sub]) => [word, commandFor(sub)]));
-    // A container command such as CLIENT needs no handler: without a subcommand it fails the arity check.
-    const handler = handlers[spec.name] ?? (subcommands.size > 0 ? () => undefined : undefined);
-    if (handler === undefined) throw new Error(`No handler for ${spec.name}`);
-    return { spec, handler, subcommands, isOnKeys: spec.firstKey > 0 && spec.name !== "watch" };
-  };
-  return new Map([...COMMANDS].map(([name, spec]) => [name, commandFor(spec)]));
-}
-
-/** Returns a function that looks up a request's command by a case-insensitive hash of its name. */
-function commandOf(table: ReadonlyMap<string, Command>): (request: Request) => Command | undefined {
-  const byHash = new Map<number, Command[]>();
-  for (const [name, command] of table) {
-    const hash = hashOfName(name);
-    byHash.set(hash, [...(byHash.get(hash) ?? []), command]);
-  }
-  return (request) => {
-    const command = byHash.get(request.nameHash)?.find(({ spec }) => request.isNamed(spec.name));
-    if (command === undefined || command.subcommands.size === 0 || request.length === 1) return command;
-    return command.subcommands.get(request.text(1).toLowerCase());
-  };
 }

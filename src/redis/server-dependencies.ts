@@ -29,4 +29,4 @@ export interface RequestMetrics {
   observe(kind: MetricLabel, outcome: "ok" | ErrorCode, ms: number): void;
 }
 
-export type Logger = Readonly<Record<"info" | "error", (facts: object, text: string) => void>>;
+export type Logger = Readonly<Record<"info" | "warn" | "error", (facts: object, text: string) => void>>;

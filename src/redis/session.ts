@@ -12,6 +12,15 @@ export interface Queued {
   readonly request: Request;
 }
 
+/** What an EXEC runs. */
+export interface QueuedTransaction {
+  readonly queue: readonly Queued[];
+  readonly bytes: number;
+  /** The version of each key at the time of WATCH; 0 for a key that was absent. */
+  readonly watched: ReadonlyMap<string, number>;
+  readonly isBroken: boolean;
+}
+
 /** The CLIENT TRACKING options and state of one connection. */
 export interface Tracking {
   readonly isBroadcast: boolean;
@@ -81,6 +90,15 @@ export function isSubscriber(session: Session): boolean {
 
 export function subscriptionCount({ channels, patterns, shardChannels }: Session): number {
   return channels.size + patterns.size + shardChannels.size;
+}
+
+/** Leaves MULTI and returns what it has collected; `undefined` outside of a transaction. */
+export function takeTransaction(session: Session): QueuedTransaction | undefined {
+  const { queue, queueBytes: bytes, isQueueBroken: isBroken } = session;
+  if (queue === undefined) return undefined;
+  const watched = new Map(session.watched);
+  endTransaction(session);
+  return { queue, bytes, watched, isBroken };
 }
 
 /** Leaves MULTI: drops the queued commands and the watched keys. */

@@ -213,6 +213,7 @@ export class NodeComponents {
     const cpu = this.#throttling === undefined ? {} : { cpu: this.#throttling.status };
     const busyLoopDelayMs = this.#busyLoop?.delayMs;
     const loop = busyLoopDelayMs === undefined ? {} : { busyLoopDelayMs };
+    const redisHoldUp = this.#redis?.holdUp;
     const status = {
       ...core,
       members,
@@ -222,6 +223,7 @@ export class NodeComponents {
       ...cpu,
       ...loop,
       ...balance,
+      ...(redisHoldUp && { redisHoldUp }),
     };
     const secrets = this.#rotation.status(members);
     return secrets === undefined ? status : { ...status, secrets };

@@ -106,8 +106,8 @@ export interface NodeOptions {
    */
   readonly redisCluster?: boolean | undefined;
   /**
-   * Runs a Redis connection's commands on different keys concurrently. Pipelines of writes are several times
-   * faster, but other clients may see them out of order. @default false
+   * Runs a Redis connection's commands on different keys concurrently. An application's writes and scripts
+   * are then several times faster, but other clients may see them out of order. @default false
    */
   readonly redisUnordered?: boolean | undefined;
   /**

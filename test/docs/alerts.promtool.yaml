@@ -56,3 +56,15 @@ tests:
             exp_annotations:
               summary: "The node a refuses clients at its connection limit (address); `ringhold doctor` says what to do."
       - { eval_time: 10m, alertname: RingholdRefusesConnections, exp_alerts: [] }
+  - interval: 1m
+    input_series:
+      # An import of one minute, and a connection that stays held up.
+      - { series: 'ringhold_redis_held_up_seconds_total{instance="a"}', values: "0 0 60x12" }
+      - { series: 'ringhold_redis_held_up_seconds_total{instance="b"}', values: "0+60x14" }
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: RingholdRedisClientIsHeldUp
+        exp_alerts:
+          - exp_labels: { instance: b }
+            exp_annotations:
+              summary: "A Redis connection to b is held up by the order of its commands; use --redis-unordered, more connections or the SDK."

@@ -18,7 +18,7 @@ export function fullMetricsPage(options: MetricsOptions = {}): string {
     refusalsTotal: new Map([["ERR_UNAUTHORIZED", 1]]),
     connectionUsage: { total: 0.1, address: 0.2 },
     certificate: { subject: "CN=node", expiresAt: 2_000, warnsAt: 1_000 },
-    redis: { connections: 1, commandsTotal: 1 },
+    redis: { connections: 1, commandsTotal: 1, heldUpMs: 0 },
   };
   const snapshots = { writtenTotal: 1, failuresTotal: 0 };
   const cpu = { quotaCores: 0.25, periodsTotal: 10, throttledPeriodsTotal: 1 };

@@ -21,6 +21,9 @@ existingSecret: ""
 redis:
   # Whether to accept Redis clients on port 6379.
   enabled: true
+  # Whether a connection's commands on different keys run concurrently, in any order. Set it for an application
+  # that shares one Redis connection among its requests: see docs/redis.md.
+  unordered: false
 
 persistence:
   # Whether each node writes snapshots to a volume, so that entries survive a restart of all nodes.

@@ -28,6 +28,7 @@ interface StartOptions extends SharedNodeFlags {
   readonly port: number;
   readonly redisPort?: number;
   readonly redisCluster?: boolean;
+  readonly redisUnordered?: boolean;
   readonly state: string;
   readonly detach?: boolean;
   readonly cluster?: string;
@@ -49,6 +50,10 @@ export function clusterStartCommand(): Command {
       { parse: integer(0, PORT_MAX) },
     ),
     option("--redis-cluster", "present the nodes to Redis clients as a Redis Cluster"),
+    option(
+      "--redis-unordered",
+      "run a Redis connection's commands on different keys concurrently, in any order",
+    ),
     option("--detach", "return when all nodes are ready, and leave them running"),
     option("--state <directory>", "directory for the cluster's state and logs", {
       fallback: STATE_DIRECTORY,
@@ -72,7 +77,11 @@ async function start(options: StartOptions): Promise<void> {
       nodes: options.nodes,
       basePort: options.port,
       redisBasePort: options.redisPort,
-      nodeArguments: [...sharedNodeArguments(options), ...(options.redisCluster ? ["--redis-cluster"] : [])],
+      nodeArguments: [
+        ...sharedNodeArguments(options),
+        ...(options.redisCluster ? ["--redis-cluster"] : []),
+        ...(options.redisUnordered ? ["--redis-unordered"] : []),
+      ],
       clusterName: options.cluster,
       secretFile: options.secretFile,
       dataDirectory: options.data,

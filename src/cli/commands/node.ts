@@ -28,7 +28,10 @@ export function nodeCommand(): Command {
     }),
     option("--redis <host:port>", "accept Redis clients on this address", { parse: redisAddress }),
     option("--redis-cluster", "present the nodes to Redis clients as a Redis Cluster"),
-    option("--redis-unordered", "run Redis pipelines faster, but in any order across keys"),
+    option(
+      "--redis-unordered",
+      "run a Redis connection's commands on different keys concurrently, in any order",
+    ),
     option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"),
     option("--users-file <file>", "file with users and what they may do (`ringhold user` edits it)"),
     option("--tls-cert <file>", "certificate of this node"),

@@ -22,6 +22,7 @@ import { checkCollections } from "./large-collection-check.ts";
 import { checkLargeSlots } from "./large-slot-check.ts";
 import { checkOutage } from "./outage-check.ts";
 import { checkPlacement } from "./placement-checks.ts";
+import { checkRedisOrder } from "./redis-order-check.ts";
 
 /** The statuses of all nodes at one time. */
 export interface Sample {
@@ -74,6 +75,7 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
     ...checkCollections(before.answers, now.answers, now.atMs - before.atMs),
     ...statuses.flatMap(checkSnapshots),
     ...statuses.flatMap((status) => checkClockAndLag(status, now.lagMs.get(status.id) ?? 0)),
+    ...statuses.flatMap((status) => checkRedisOrder(before.answers.get(status.id), status)),
     ...statuses.flatMap((status) => checkThrottling(before.answers.get(status.id), status)),
     ...statuses.flatMap((status) =>
       checkMemory(before.answers.get(status.id), status, now.atMs - before.atMs),

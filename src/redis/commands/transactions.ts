@@ -90,11 +90,9 @@ export function transactionCommands(
 ): Readonly<Record<string, Handler>> {
   const exec: Handler = async (call, context) => {
     const { session } = context;
-    const { queue, isQueueBroken } = session;
-    if (queue === undefined) throw new CommandError("ERR EXEC without MULTI");
-    const watched = new Map(session.watched);
-    endTransaction(session);
-    if (isQueueBroken) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
+    if (call.transaction === undefined) throw new CommandError("ERR EXEC without MULTI");
+    const { queue, watched, isBroken } = call.transaction;
+    if (isBroken) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
     assignDatabases(queue, session.database);
     const replies = await runTransaction({ queue, watched, keyspace: call.keyspace, context, handlerOf });
     // The time of the queued commands counts towards EXEC.

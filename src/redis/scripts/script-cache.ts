@@ -3,6 +3,7 @@
 
 import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
+import { isConfinedToKeys } from "./script-scope.ts";
 
 /** Maximum cached scripts. Above this or `SOURCES_BYTES_MAX`, the least recently used script is evicted. */
 const SOURCES_MAX = 10_000;
@@ -25,6 +26,7 @@ export class ScriptCache {
       if (reason === "evict") this.#onOverflow();
     },
   });
+  readonly #confined = new WeakMap<Script, boolean>();
   readonly #onOverflow: () => void;
 
   constructor(onOverflow: () => void) {
@@ -48,6 +50,12 @@ export class ScriptCache {
   /** Looks up a script by its SHA-1, ignoring case, and marks it as recently used. */
   find(name: string): Script | undefined {
     return this.#scripts.get(name.toLowerCase());
+  }
+
+  /** {@link isConfinedToKeys}, computed once for each cached script. */
+  isConfined(script: Script): boolean {
+    if (!this.#confined.has(script)) this.#confined.set(script, isConfinedToKeys(script.source));
+    return this.#confined.get(script) === true;
   }
 
   clear(): void {

@@ -21,8 +21,8 @@ export interface ShellCounts {
   readonly connectionUsage: Readonly<Record<string, number>>;
   /** Requests denied by ACLs. */
   readonly deniedTotal: number;
-  /** The Redis server's open connections and received commands; `undefined` when it is disabled. */
-  readonly redis?: { readonly connections: number; readonly commandsTotal: number } | undefined;
+  /** The Redis server's counts; `undefined` when it is disabled. */
+  readonly redis?: Readonly<Record<"connections" | "commandsTotal" | "heldUpMs", number>> | undefined;
   /** `undefined` without TLS. */
   readonly certificate?: CertificateExpiry | undefined;
   /** The maximum event loop lag since the last scrape. */
@@ -160,9 +160,14 @@ function writeShell(writer: MetricWriter, shell: ShellCounts): void {
   const deniedHelp = "Requests denied by a user's ACL";
   writer.counter("ringhold_requests_denied_total", deniedHelp, shell.deniedTotal);
   if (shell.redis !== undefined) {
-    const { connections, commandsTotal } = shell.redis;
+    const { connections, commandsTotal, heldUpMs } = shell.redis;
     writer.gauge("ringhold_redis_connections", "Connections of Redis clients", connections);
     writer.counter("ringhold_redis_commands_total", "Commands of Redis clients", commandsTotal);
+    writer.counter(
+      "ringhold_redis_held_up_seconds_total",
+      "Time for which Redis connections were held up by the order of their commands; see --redis-unordered",
+      heldUpMs / 1000,
+    );
   }
   const help = "Maximum event loop lag since the last scrape";
   writer.gauge("ringhold_event_loop_late_seconds_max", help, shell.loopLateMsMax / 1000);

@@ -1,0 +1,79 @@
+// What each command claims in its connection's order (`command-order.ts`).
+//
+//   command                                  default mode               unordered mode
+//   lookup, such as GET                      shares its keys' lanes     shares its hash tags' lanes
+//   other read of keys                       holds its keys' lanes      holds its hash tags' lanes
+//   write of keys                            alone, or a plain write    holds its hash tags' lanes
+//   script or EXEC that names all its keys   alone                      holds its hash tags' lanes
+//   anything else, such as PING or WATCH     alone                      alone
+//
+// A key without a hash tag is its own tag. Lanes ignore databases, because MOVE and COPY cross them.
+
+import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
+import type { Request } from "../protocol/request.ts";
+import type { ScriptCache } from "../scripts/script-cache.ts";
+import type { Queued, QueuedTransaction } from "../session.ts";
+import type { Claim } from "./command-order.ts";
+
+export const ALONE: Claim = { kind: "alone" };
+export const PLAIN_WRITE: Claim = { kind: "plainWrite" };
+/** For MULTI, and for a request that is refused or only queued. */
+export const NO_KEYS: Claim = { kind: "lanes", names: [], isShared: false };
+
+/** A command with more keys runs alone. It has enough operations of its own to run concurrently. */
+const KEYS_MAX = 1_024;
+/** A larger transaction runs alone, which bounds the memory of those that wait. */
+const TRANSACTION_BYTES_MAX = 64 * 1024;
+
+export interface ClaimRules {
+  readonly isUnordered: boolean;
+  readonly scripts: Pick<ScriptCache, "add" | "find" | "isConfined">;
+}
+
+/** @param isLookup Whether the command reads through `shared-lookups.ts`. */
+export function commandClaim(command: Queued, isLookup: boolean, rules: ClaimRules): Claim {
+  const { spec } = command;
+  if (spec.name === "multi") return NO_KEYS;
+  if (!rules.isUnordered && (!spec.isReadOnly || isScript(spec))) return ALONE;
+  return claimOfKeys(keysOf(command, rules), isLookup, rules);
+}
+
+export function transactionClaim(
+  { queue, bytes, watched, isBroken }: QueuedTransaction,
+  rules: ClaimRules,
+): Claim {
+  if (!rules.isUnordered || isBroken || watched.size > 0 || bytes > TRANSACTION_BYTES_MAX) return ALONE;
+  const keys = queue.map((command) => keysOf(command, rules));
+  return keys.some(({ length }) => length === 0) ? ALONE : claimOfKeys(keys.flat(), false, rules);
+}
+
+function claimOfKeys(keys: readonly string[], isShared: boolean, { isUnordered }: ClaimRules): Claim {
+  if (keys.length === 0) return ALONE;
+  const names = isUnordered ? keys.map(hashTagOf) : keys;
+  return { kind: "lanes", names: names.length === 1 ? names : [...new Set(names)], isShared };
+}
+
+/** All keys that the command can touch, as Latin-1 text. Empty if they are unknown or too many. */
+function keysOf({ spec, request }: Queued, { scripts }: ClaimRules): readonly string[] {
+  if (spec.hasOneKey) return [request.firstKeyText];
+  const indexes = spec.name === "watch" ? [] : keyIndexes(spec, request);
+  if (indexes.length === 0 || indexes.length > KEYS_MAX) return [];
+  if (isScript(spec) && !isConfined(spec, request, scripts)) return [];
+  return indexes.map((index) => request.text(index));
+}
+
+function isScript({ group }: CommandSpec): boolean {
+  return group === "scripting";
+}
+
+/** Caches the source of an EVAL now, because a later EVALSHA on other keys may start first. */
+function isConfined({ name }: CommandSpec, request: Request, scripts: ClaimRules["scripts"]): boolean {
+  const script = name.startsWith("evalsha") ? scripts.find(request.text(1)) : scripts.add(request.at(1));
+  return script !== undefined && scripts.isConfined(script);
+}
+
+function hashTagOf(key: string): string {
+  const open = key.indexOf("{");
+  const close = open === -1 ? -1 : key.indexOf("}", open + 1);
+  return close > open + 1 ? key.slice(open + 1, close) : key;
+}

@@ -1,0 +1,121 @@
+// Decides when each command of one connection may start. It is pure: the connection reports arrivals and
+// ends, and `command-claims.ts` says what each command claims.
+//
+// A lane is a FIFO readers-writer lock on a key or a hash tag. A command enters all its lanes at once, in the
+// order sent, so no two commands can wait for each other.
+//
+// Invariants:
+// 1. A command that runs `alone` overlaps with no other. Plain writes overlap only with plain writes.
+// 2. Two commands with a common lane overlap only if both share it, and no other command lies between them.
+// 3. Commands that share a lane start in the order sent, so that `shared-lookups.ts` can keep that order.
+// 4. A command that waits for a lane does not delay commands in other lanes.
+
+import { assert } from "../../base/assert.ts";
+
+export type Claim =
+  | { readonly kind: "alone" }
+  /** The command queues in `ordered-writes.ts`, which keeps the order. */
+  | { readonly kind: "plainWrite" }
+  /** `names` has no repeats. */
+  | { readonly kind: "lanes"; readonly names: readonly string[]; readonly isShared: boolean };
+
+/** A command's place in the order, from {@link CommandOrder.enter} until {@link CommandOrder.leave}. */
+export interface Ticket<Command> {
+  readonly command: Command;
+  readonly groups: Group<Command>[];
+  /** The number of lanes that the command still waits for. */
+  blockers: number;
+}
+
+/** Consecutive commands that hold a lane together. */
+interface Group<Command> {
+  readonly name: string;
+  /** Whether a command that shares the lane may still join. */
+  isShared: boolean;
+  /** How many of the commands have not ended. */
+  count: number;
+  /** The commands, until the group before this one has ended; `undefined` once they hold the lane. */
+  waiting: Ticket<Command>[] | undefined;
+  next: Group<Command> | undefined;
+}
+
+/** The commands of one connection that have not ended. The connection's limit on requests bounds it. */
+export class CommandOrder<Command> {
+  /** The last group of each lane that is in use. */
+  readonly #lanes = new Map<string, Group<Command>>();
+  readonly #ready: Command[] = [];
+  /** What all current commands claim; `undefined` if there are none. */
+  #kind: Claim["kind"] | undefined;
+  #count = 0;
+  #blocked = 0;
+
+  /** Whether the current command runs alone. */
+  get isExclusive(): boolean {
+    return this.#kind === "alone";
+  }
+
+  /** How many commands have entered and wait for earlier ones. */
+  get waitingCount(): number {
+    return this.#kind === "plainWrite" ? this.#count - 1 : this.#blocked;
+  }
+
+  /** Whether a command may enter now (invariant 1). If not, no later command may enter before it. */
+  admits({ kind }: Claim): boolean {
+    return this.#kind === undefined || (kind === this.#kind && kind !== "alone");
+  }
+
+  /** Adds a command. It may start at once if it has no `blockers`, and else when `takeReady` returns it. */
+  enter(command: Command, claim: Claim): Ticket<Command> {
+    assert(this.admits(claim), "a command enters only when it is admitted");
+    this.#kind = claim.kind;
+    this.#count++;
+    const ticket: Ticket<Command> = { command, groups: [], blockers: 0 };
+    if (claim.kind !== "lanes") return ticket;
+    for (const name of claim.names) {
+      const group = this.#groupFor(name, claim.isShared);
+      group.count++;
+      ticket.groups.push(group);
+      if (group.waiting === undefined) continue;
+      group.waiting.push(ticket);
+      ticket.blockers++;
+    }
+    if (ticket.blockers === 0) return ticket;
+    this.#blocked++;
+    // While this command waits for one lane, a later one must not pass it in another (invariant 3).
+    if (ticket.groups.length > 1) for (const group of ticket.groups) group.isShared = false;
+    return ticket;
+  }
+
+  /** Removes a command that has ended. */
+  leave({ groups }: Ticket<unknown>): void {
+    if (--this.#count === 0) this.#kind = undefined;
+    for (const group of groups) {
+      if (--group.count > 0) continue;
+      if (group.next === undefined) this.#lanes.delete(group.name);
+      else this.#open(group.next as Group<Command>);
+    }
+  }
+
+  /** Returns a waiting command that may now start, if any. Start them all before another enters. */
+  takeReady(): Command | undefined {
+    return this.#ready.shift();
+  }
+
+  #groupFor(name: string, isShared: boolean): Group<Command> {
+    const last = this.#lanes.get(name);
+    if (isShared && last?.isShared) return last;
+    const group = { name, isShared, count: 0, waiting: last && [], next: undefined };
+    if (last !== undefined) last.next = group;
+    this.#lanes.set(name, group);
+    return group;
+  }
+
+  #open(group: Group<Command>): void {
+    for (const ticket of group.waiting ?? []) {
+      if (--ticket.blockers > 0) continue;
+      this.#blocked--;
+      this.#ready.push(ticket.command);
+    }
+    group.waiting = undefined;
+  }
+}
