@@ -323,7 +323,7 @@ const noPrivateGetters: Rule = (file) =>
 
 /** Forbids the string methods that loops call for each character. `code-units.ts` gives the reason. */
 const savedStringMethods: Rule = (file) =>
-  /^src\/(?!dashboard\/page\/)/.test(file.path)
+  /^src\/(?!dashboard\/page\/|base\/text\/code-units)/.test(file.path)
     ? findAll(file, file.code, /\.\s*(?:charCodeAt|codePointAt|charAt)\b/g, "does not use code-units.ts")
     : [];
 
