@@ -15,6 +15,7 @@ export const RELEASES = {
   "0.4.0": "42ecb47f72f179b29ce37be188ff9ae041717713",
   "0.5.0": "8f03f2b2ba8f5cbfb1e21db9f277d93fe6dda8d0",
   "0.6.0": "dd6f1e411f10fd74073ab95c2fb7af7da81f1833",
+  "0.7.0": "7cc8f319ed59147e7ec1f92ad44ab1432e00bb67",
 } as const;
 
 export type Release = keyof typeof RELEASES;
