@@ -200,8 +200,7 @@ export class NearCache {
       return value;
     }
     const { bytesMax } = this.#options;
-    // A decoded string can be a slice that keeps the text of the whole value alive.
-    entry.valueBytes ||= Math.min(content.length + copyBytesOf(value), bytesMax);
+    entry.valueBytes ||= Math.min(copyBytesOf(value), bytesMax);
     const hasRoom = this.#decodedBytes + entry.valueBytes <= bytesMax * DECODED_SHARE_MAX;
     if (hasRoom && value !== undefined && this.#entries.peek(key) === entry) {
       entry.value = copyOf(value);
@@ -379,7 +378,7 @@ export class NearCache {
 
 /** Copies a value for storage, because the bytes may be a view that keeps a whole frame alive. */
 function contentOf(bytes: Uint8Array): NearEntry["content"] {
-  if (bytes.length > TEXT_BYTES_MAX) return bytes.slice();
+  if (bytes.length > TEXT_BYTES_MAX) return new Uint8Array(bytes);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
 

@@ -5,10 +5,12 @@
 // 2. This decoder reports no errors. It returns `NOT_PLAIN` for other types and for invalid bytes.
 // 3. Work and memory are linear in the number of bytes: every value takes at least one byte, and arrays are
 //    allocated from a budget of one item per byte. Recursion ends at `VALUE_DEPTH_MAX`.
-// 4. Stored property names are used only as keys, and `__proto__` is refused. Records are never passed to
-//    msgpackr, because msgpackr would compile a function from their untrusted property names.
+// 4. The property name `__proto__` is refused. Records are never passed to msgpackr, because msgpackr would
+//    compile a function from any untrusted property names. `shapes.ts` does so only for identifiers.
+// 5. Every string has memory of its own, so one that the application keeps retains nothing else.
 
-import { codeUnitAt } from "../../base/text/code-units.ts";
+import { filledArray } from "../../base/structures/filled-array.ts";
+import { codeUnitAt, sliceOf } from "../../base/text/code-units.ts";
 import {
   DEFINITION,
   FIRST_ID,
@@ -17,131 +19,233 @@ import {
   RECORDS_MARKER,
   STRUCTURES_MAX,
 } from "./msgpack-record-format.ts";
+import { addProperty, assemble, type Properties, SHAPE_NAMES_MAX, type Shape, Shapes } from "./shapes.ts";
 import { readTimestamp, TIMESTAMP } from "./timestamps.ts";
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
+import { decodeWtf8 } from "./wtf8.ts";
 
 export const NOT_PLAIN = Symbol("not plain");
 
-/** ASCII strings up to this size are sliced from the string `#window`. That is faster than decoding each. */
-const SHORT_BYTES = 128;
-/** How many input bytes `#window` holds. Small, because a slice keeps the whole window in memory. */
-const WINDOW_BYTES = 4_096;
+/**
+ * ASCII strings up to this size are sliced from the string `#window`, which is six times as fast as decoding
+ * each. V8 copies such a slice. A longer one would keep the whole window in memory.
+ */
+const SHORT_BYTES = 12;
+/** Up to this size, checking for ASCII takes less time than the simpler decoding saves. */
+const CHECKED_BYTES_MAX = 96;
+/** How many input bytes `#window` holds. */
+const WINDOW_BYTES = 2_048;
 /** The size of the cache of property names, a power of two. A collision overwrites. */
 const NAMES_MAX = 1_024;
-const NO_BYTES = Buffer.alloc(0);
+const STACK_SIZE_MIN = 16;
+const FLOAT = 0xcb;
+/** V8 stores the numbers of a slice of this array unboxed, in a third of the memory. */
+const FLOATS: readonly number[] = Array.from({ length: 4_096 }, () => 0.5);
+/** An input up to this size is copied, which is faster than creating views of it. */
+const COPIED_BYTES_MAX = 2_048;
+const NO_VALUES: unknown[] = [];
+
+/** A list of property names in the record format. */
+interface Structure {
+  readonly names: readonly string[];
+  readonly shape: Shape | undefined;
+}
 
 export class FastMsgpackDecoder {
-  #bytes: Buffer = NO_BYTES;
+  readonly #shapes: Shapes;
+  readonly #copy = Buffer.alloc(COPIED_BYTES_MAX);
+  readonly #copyView = new DataView(this.#copy.buffer);
+  /** The input, up to `#end`. A read beyond that leaves `#position` there, which fails the value. */
+  #bytes: Buffer = this.#copy;
+  #view: DataView = this.#copyView;
+  #end = 0;
   #position = 0;
   #containers = 0;
   /** How many more array items may be allocated. Stops forged lengths from exhausting memory. */
   #itemsLeft = 0;
   /** The lists of property names defined so far in this value; `undefined` unless it is in record format. */
-  #structures: (readonly string[])[] | undefined;
+  #structures: Structure[] | undefined;
+  /** Below `#top`: the property values of the objects that are being read, from the outermost inwards. */
+  #stack = NO_VALUES;
+  #top = 0;
   /** The bytes from `#windowStart` on, as a Latin-1 string. */
   #window = "";
   #windowStart = 0;
   /** A cache of short ASCII property names, by hash. V8 handles reused strings faster as property keys. */
   readonly #names: string[] = new Array<string>(NAMES_MAX).fill("");
 
+  constructor(shapes = new Shapes()) {
+    this.#shapes = shapes;
+  }
+
   /** Returns the value, which shares no memory with the bytes, or {@link NOT_PLAIN}. */
   read(bytes: Uint8Array): unknown {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    if (bytes.length <= COPIED_BYTES_MAX) this.#copy.set(bytes);
+    else {
+      this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+      this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    }
+    this.#end = bytes.length;
     this.#structures = hasRecords(bytes) ? [] : undefined;
     this.#position = this.#structures === undefined ? 0 : RECORDS_MARKER.length;
     this.#containers = 0;
     this.#itemsLeft = bytes.length;
+    this.#top = 0;
     this.#windowStart = 0;
     try {
-      const value = this.#value(0);
+      const value = this.#value(0, this.#shapes.empty);
       return this.#position === bytes.length ? value : NOT_PLAIN;
     } catch {
-      // Buffer's read methods throw if the input ends in the middle of a number.
+      // The read methods throw if the input ends too early.
       return NOT_PLAIN;
     } finally {
-      this.#bytes = NO_BYTES;
+      this.#bytes = this.#copy;
+      this.#view = this.#copyView;
       this.#structures = undefined;
+      this.#stack = NO_VALUES;
       this.#window = "";
     }
   }
 
-  #value(depth: number): unknown {
-    const first = this.#bytes[this.#position++];
-    if (first === undefined) return NOT_PLAIN;
+  /** @param outer The nearest remembered property that contains the value. It predicts an object's shape. */
+  #value(depth: number, outer: Shape): unknown {
+    const first = this.#view.getUint8(this.#position++);
     if (first < FIRST_ID) return first;
     if (first < 0x80) return this.#structures === undefined ? first : this.#record(first, depth);
-    if (first < 0x90) return this.#map(first & 0x0f, depth);
-    if (first < 0xa0) return this.#array(first & 0x0f, depth);
+    if (first < 0x90) return this.#map(first & 0x0f, depth, outer);
+    if (first < 0xa0) return this.#array(first & 0x0f, depth, outer);
     if (first < 0xc0) return this.#text(first & 0x1f);
-    return first < 0xe0 ? this.#tagged(first, depth) : first - 0x100;
-  }
-
-  #tagged(first: number, depth: number): unknown {
-    const bytes = this.#bytes;
+    const view = this.#view;
     // biome-ignore format: a table of msgpack's type bytes
     switch (first) {
       case 0xc0: return null;
       case 0xc2: return false;
       case 0xc3: return true;
       case 0xc7: return this.#unsigned(1) === 12 ? this.#date(12) : NOT_PLAIN;
-      case 0xcb: return bytes.readDoubleBE(this.#skip(8));
-      case 0xcc: return this.#unsigned(1);
-      case 0xcd: return this.#unsigned(2);
-      case 0xce: return this.#unsigned(4);
-      case 0xcf: return bytes.readBigUInt64BE(this.#skip(8));
-      case 0xd0: return bytes.readInt8(this.#skip(1));
-      case 0xd1: return bytes.readInt16BE(this.#skip(2));
-      case 0xd2: return bytes.readInt32BE(this.#skip(4));
-      case 0xd3: return bytes.readBigInt64BE(this.#skip(8));
+      case 0xcb: return view.getFloat64(this.#skip(8));
+      case 0xcc: return view.getUint8(this.#skip(1));
+      case 0xcd: return view.getUint16(this.#skip(2));
+      case 0xce: return view.getUint32(this.#skip(4));
+      case 0xcf: return view.getBigUint64(this.#skip(8));
+      case 0xd0: return view.getInt8(this.#skip(1));
+      case 0xd1: return view.getInt16(this.#skip(2));
+      case 0xd2: return view.getInt32(this.#skip(4));
+      case 0xd3: return view.getBigInt64(this.#skip(8));
       case 0xd4: return this.#shortExtension(depth);
       case 0xd6: return this.#date(4);
       case 0xd7: return this.#date(8);
-      case 0xd9: return this.#text(this.#unsigned(1));
+      case 0xd9: return this.#text(view.getUint8(this.#skip(1)));
       case 0xda: return this.#text(this.#unsigned(2));
       case 0xdb: return this.#text(this.#unsigned(4));
-      case 0xdc: return this.#array(this.#unsigned(2), depth);
-      case 0xdd: return this.#array(this.#unsigned(4), depth);
-      case 0xde: return this.#map(this.#unsigned(2), depth);
-      case 0xdf: return this.#map(this.#unsigned(4), depth);
-      default: return NOT_PLAIN;
+      case 0xdc: return this.#array(this.#unsigned(2), depth, outer);
+      case 0xdd: return this.#array(this.#unsigned(4), depth, outer);
+      case 0xde: return this.#map(this.#unsigned(2), depth, outer);
+      case 0xdf: return this.#map(this.#unsigned(4), depth, outer);
+      default: return first < 0xe0 ? NOT_PLAIN : first - 0x100;
     }
   }
 
-  #array(count: number, depth: number): unknown {
+  #array(count: number, depth: number, outer: Shape): unknown {
     this.#itemsLeft -= count;
     if (this.#itemsLeft < 0 || !this.#mayOpen(depth)) return NOT_PLAIN;
-    const items = new Array<unknown>(count);
+    if (count === 0) return [];
+    if (this.#areFloats(count)) return this.#floats(count);
+    const items = filledArray<unknown>(count);
     for (let index = 0; index < count; index++) {
-      const item = this.#value(depth + 1);
+      const item = this.#value(depth + 1, outer);
       if (typeof item === "symbol") return NOT_PLAIN;
       items[index] = item;
     }
     return items;
   }
 
-  #map(count: number, depth: number): unknown {
+  #areFloats(count: number): boolean {
+    if (count > FLOATS.length) return false;
+    for (let index = 0; index < count; index++)
+      if (this.#view.getUint8(this.#position + 9 * index) !== FLOAT) return false;
+    return true;
+  }
+
+  #floats(count: number): number[] {
+    const start = this.#skip(9 * count) + 1;
+    const items = FLOATS.slice(0, count);
+    for (let index = 0; index < count; index++) items[index] = this.#view.getFloat64(start + 9 * index);
+    return items;
+  }
+
+  #map(count: number, depth: number, outer: Shape): unknown {
     if (!this.#mayOpen(depth)) return NOT_PLAIN;
-    const object: Record<string, unknown> = {};
+    if (count === 0) return {};
+    const shapes = this.#shapes;
+    if (count > SHAPE_NAMES_MAX) return this.#dictionary({}, this.#name(), count, depth, shapes.empty);
+    const start = this.#reserve(count);
+    let shape = shapes.empty;
+    let next = outer.inner;
     for (let index = 0; index < count; index++) {
-      const name = this.#name();
-      if (name === undefined) return NOT_PLAIN;
-      const value = this.#value(depth + 1);
+      if (next === undefined || !this.#maybeSkipName(next)) {
+        const name = this.#name();
+        next = name === undefined ? undefined : shapes.extended(shape, name, outer);
+        if (next === undefined) {
+          this.#top = start;
+          return this.#dictionary(assemble(shape, this.#stack, start), name, count - index, depth, shape);
+        }
+      }
+      shape = next;
+      const value = this.#value(depth + 1, shape);
       if (typeof value === "symbol") return NOT_PLAIN;
-      object[name] = value;
+      this.#stack[start + index] = value;
+      next = shape.next;
+    }
+    this.#top = start;
+    return shapes.create(shape, this.#stack, start);
+  }
+
+  /** Adds `count` properties to an object whose shape is not remembered. The first name has been read. */
+  #dictionary(
+    object: Properties,
+    first: string | undefined,
+    count: number,
+    depth: number,
+    outer: Shape,
+  ): unknown {
+    for (let index = 0; index < count; index++) {
+      const name = index === 0 ? first : this.#name();
+      if (name === undefined) return NOT_PLAIN;
+      const value = this.#value(depth + 1, outer);
+      if (typeof value === "symbol") return NOT_PLAIN;
+      addProperty(object, name, value);
     }
     return object;
   }
 
   #record(id: number, depth: number): unknown {
-    const names = this.#structures?.[id - FIRST_ID];
-    if (names === undefined || !this.#mayOpen(depth)) return NOT_PLAIN;
-    const object: Record<string, unknown> = {};
+    const structure = this.#structures?.[id - FIRST_ID];
+    if (structure === undefined || !this.#mayOpen(depth)) return NOT_PLAIN;
+    const { names, shape } = structure;
+    const object: Properties | undefined = shape === undefined ? {} : undefined;
+    const start = this.#reserve(shape?.count ?? 0);
     for (let index = 0; index < names.length; index++) {
-      const value = this.#value(depth + 1);
+      const value = this.#value(depth + 1, this.#shapes.empty);
       if (typeof value === "symbol") return NOT_PLAIN;
-      object[names[index]!] = value;
+      if (object === undefined) this.#stack[start + index] = value;
+      else addProperty(object, names[index]!, value);
     }
-    return object;
+    this.#top = start;
+    return shape === undefined ? object : this.#shapes.create(shape, this.#stack, start);
+  }
+
+  /** Reserves `count` places on `#stack`, and returns the index of the first. */
+  #reserve(count: number): number {
+    const start = this.#top;
+    this.#top = start + count;
+    if (this.#top > this.#stack.length) this.#growStack(start);
+    return start;
+  }
+
+  #growStack(usedCount: number): void {
+    const stack = filledArray<unknown>(Math.max(STACK_SIZE_MIN, 2 * this.#top));
+    for (let index = 0; index < usedCount; index++) stack[index] = this.#stack[index];
+    this.#stack = stack;
   }
 
   /**
@@ -156,13 +260,16 @@ export class FastMsgpackDecoder {
     if (type !== DEFINITION || structures === undefined) return NOT_PLAIN;
     if (id !== FIRST_ID + structures.length || structures.length === STRUCTURES_MAX) return NOT_PLAIN;
     const names: string[] = [];
+    const { empty } = this.#shapes;
+    let shape: Shape | undefined = empty;
     for (let left = this.#arrayHeader(); left > 0; left--) {
       const name = this.#name();
       if (!isFieldName(name)) return NOT_PLAIN;
       names.push(name);
+      shape &&= this.#shapes.extended(shape, name, empty);
     }
     if (names.length === 0) return NOT_PLAIN;
-    structures.push(names);
+    structures.push({ names, shape });
     return this.#record(id, depth);
   }
 
@@ -182,14 +289,29 @@ export class FastMsgpackDecoder {
     return this.#unsigned(1) === TIMESTAMP ? readTimestamp(this.#bytes, this.#skip(size), size) : NOT_PLAIN;
   }
 
+  /** Advances past the shape's last name, if that comes next. */
+  #maybeSkipName({ words, size }: Shape): boolean {
+    const view = this.#view;
+    const start = this.#position;
+    const last = words.length - 1;
+    if (start + 4 * last + 4 > this.#end) return false;
+    for (let index = 0; index < last; index++)
+      if (view.getInt32(start + 4 * index, true) !== words[index]) return false;
+    // The shift drops the bytes of the last word that follow the name.
+    const difference = view.getInt32(start + 4 * last, true) ^ words[last]!;
+    if (difference << (8 * (-size & 3)) !== 0) return false;
+    this.#position = start + size;
+    return true;
+  }
+
   /** Reads a property name. Returns `undefined` for the unsafe name `__proto__` and for non-strings. */
   #name(): string | undefined {
     const bytes = this.#bytes;
     const first = this.#unsigned(1);
-    if (first >= 0xd9 && first <= 0xdb) return asName(this.#tagged(first, 0));
+    if (first >= 0xd9 && first <= 0xdb) return asName(this.#text(this.#unsigned(1 << (first - 0xd9))));
     const start = this.#position;
     const size = first - 0xa0;
-    if (size < 0 || size >= 0x20 || start + size > bytes.length) return undefined;
+    if (size < 0 || size >= 0x20 || start + size > this.#end) return undefined;
     let hash = size;
     for (let at = start; at < start + size; at++) hash = (hash * 31 + bytes[at]!) & (NAMES_MAX - 1);
     const known = this.#names[hash]!;
@@ -207,19 +329,20 @@ export class FastMsgpackDecoder {
     const bytes = this.#bytes;
     const start = this.#skip(size);
     const end = start + size;
-    if (end > bytes.length) return NOT_PLAIN;
-    if (size > SHORT_BYTES || !isAscii(bytes, start, end)) return bytes.toString("utf8", start, end);
+    if (end > this.#end) return NOT_PLAIN;
+    if (size > CHECKED_BYTES_MAX || !isAscii(this.#view, start, end)) return decodeText(bytes, start, end);
+    if (size > SHORT_BYTES) return bytes.toString("latin1", start, end);
     if (end > this.#windowStart + this.#window.length) {
-      this.#window = bytes.toString("latin1", start, start + WINDOW_BYTES);
+      this.#window = bytes.toString("latin1", start, Math.min(start + WINDOW_BYTES, this.#end));
       this.#windowStart = start;
     }
-    return this.#window.slice(start - this.#windowStart, end - this.#windowStart);
+    return sliceOf(this.#window, start - this.#windowStart, end - this.#windowStart);
   }
 
-  #unsigned(size: 1 | 2 | 4): number {
+  #unsigned(size: number): number {
     const at = this.#skip(size);
-    if (size === 1) return this.#bytes.readUInt8(at);
-    return size === 2 ? this.#bytes.readUInt16BE(at) : this.#bytes.readUInt32BE(at);
+    if (size === 1) return this.#view.getUint8(at);
+    return size === 2 ? this.#view.getUint16(at) : this.#view.getUint32(at);
   }
 
   /** Advances by `size` bytes, and returns the position before them. */
@@ -228,6 +351,11 @@ export class FastMsgpackDecoder {
     this.#position = at + size;
     return at;
   }
+}
+
+function decodeText(bytes: Buffer, start: number, end: number): string {
+  const text = bytes.toString("utf8", start, end);
+  return text.includes("\ufffd") ? decodeWtf8(bytes.subarray(start, end)) : text;
 }
 
 function asName(text: unknown): string | undefined {
@@ -240,8 +368,10 @@ function isAt(bytes: Uint8Array, start: number, text: string): boolean {
   return true;
 }
 
-function isAscii(bytes: Uint8Array, start: number, end: number): boolean {
+function isAscii(view: DataView, start: number, end: number): boolean {
   let bits = 0;
-  for (let at = start; at < end; at++) bits |= bytes[at]!;
-  return bits < 0x80;
+  let at = start;
+  for (; at + 4 <= end; at += 4) bits |= view.getInt32(at, true);
+  for (; at < end; at++) bits |= view.getUint8(at);
+  return (bits & 0x8080_8080) === 0;
 }

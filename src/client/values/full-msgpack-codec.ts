@@ -4,14 +4,20 @@
 //
 // A Map is encoded as a msgpack extension, because msgpack maps decode as plain objects. Extensions also
 // preserve -0 and a string's leading byte order mark. A value is copied first only if it needs conversion.
+//
+// A string with half a surrogate pair is stored as an ordinary msgpack string, which every release reads. It
+// is an extension only for msgpackr, so its header is replaced after encoding and before decoding.
 
+import { assert } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
 import { addExtension, Packr, Unpackr } from "../../wire/msgpack.ts";
 import { packError, unpackError } from "./error-codec.ts";
+import { writeHead, writeTextHeader } from "./msgpack-heads.ts";
 import { kindOf } from "./object-kinds.ts";
 import { packView, unpackView } from "./typed-arrays.ts";
-import { scanValue } from "./validate-msgpack.ts";
-import { checkValue, jsonOf, needsExtension, type ValueNeeds } from "./validate-value.ts";
+import { CUT_TEXT, type CutText, scanValue } from "./validate-msgpack.ts";
+import { checkValue, isCut, jsonOf, needsExtension, type ValueNeeds } from "./validate-value.ts";
+import { decodeWtf8, encodeWtf8, findSurrogate } from "./wtf8.ts";
 
 /** Wraps a value that is packed as a msgpack extension. Not exported, so user values never contain one. */
 class StandIn<T> {
@@ -22,11 +28,15 @@ class StandIn<T> {
 }
 class PackedMap extends StandIn<readonly unknown[]> {}
 class PackedText extends StandIn<string> {}
+class PackedCutText extends StandIn<string> {}
 class PackedNegativeZero extends StandIn<number> {}
 class PackedError extends StandIn<readonly unknown[]> {}
 class PackedView extends StandIn<ArrayBufferView | ArrayBuffer> {}
 
 const subjectOf = <T>({ subject }: StandIn<T>): T => subject;
+
+/** The size of the header of a msgpack ext 32. */
+const HEADER_BYTES_MAX = 6;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -53,6 +63,12 @@ addExtension({
   pack: ({ subject }: PackedText) => encoder.encode(subject),
   unpack: (bytes: Uint8Array) => decoder.decode(bytes),
 });
+addExtension({
+  Class: PackedCutText,
+  type: CUT_TEXT,
+  pack: ({ subject }: PackedCutText) => encodeWtf8(subject),
+  unpack: (bytes: Uint8Array) => decodeWtf8(Buffer.from(bytes)),
+});
 
 const packr = new Packr({ useRecords: false, moreTypes: true, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: true });
@@ -72,7 +88,7 @@ export function packGeneral(
     const needs = checkValue(value);
     if (needs === undefined && packCopy === undefined) return packr.pack(value);
     const copy = rebuild(value, needs);
-    return packCopy?.(copy) ?? packr.pack(copy);
+    return packCopy?.(copy) ?? withPlainTexts(packr.pack(copy));
   } catch (error) {
     if (error instanceof CacheError) throw error;
     const reason = (error instanceof Error ? error.message : String(error)).slice(0, 100);
@@ -89,15 +105,44 @@ export function packGeneral(
 }
 
 /** Decodes untrusted msgpack. @throws {CacheError} ERR_PROTOCOL when the bytes are invalid */
-export function unpackGeneral(bytes: Uint8Array): unknown {
-  const problem = scanValue(bytes);
-  if (problem !== undefined) throw undecodable(problem);
+export function unpackGeneral(stored: Uint8Array): unknown {
+  const scanned = scanValue(stored);
+  if (typeof scanned === "string") throw undecodable(scanned);
+  const bytes = withHeaders(stored, scanned, (view, size) =>
+    writeHead(view, writeHead(view, 0, 0xc9, 4, size), CUT_TEXT),
+  );
   try {
     // Pass a plain Uint8Array: given a Buffer, msgpackr would decode binary fields as Buffers.
     return unpackr.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
   } catch (error) {
     throw undecodable("its msgpack contents are malformed", error);
   }
+}
+
+function withPlainTexts(bytes: Uint8Array): Uint8Array {
+  if (findSurrogate(bytes, 0) < 0) return bytes;
+  const scanned = scanValue(bytes);
+  assert(typeof scanned !== "string", "a checked value is packed as valid msgpack");
+  return withHeaders(bytes, scanned, (view, size) => writeTextHeader(view, 0, size));
+}
+
+/** Replaces the headers of strings. `write` writes one at offset 0, and returns its size. */
+function withHeaders(
+  bytes: Uint8Array,
+  texts: readonly CutText[],
+  write: (view: DataView, textSize: number) => number,
+): Uint8Array {
+  if (texts.length === 0) return bytes;
+  const result = new Uint8Array(bytes.length + HEADER_BYTES_MAX * texts.length);
+  let [from, at] = [0, 0];
+  for (const [head, start, end] of texts) {
+    result.set(bytes.subarray(from, head), at);
+    at += head - from;
+    at += write(new DataView(result.buffer, at), end - start);
+    from = start;
+  }
+  result.set(bytes.subarray(from), at);
+  return result.subarray(0, at + bytes.length - from);
 }
 
 function unpackMap(entries: unknown): Map<unknown, unknown> {
@@ -111,6 +156,7 @@ function unpackMap(entries: unknown): Map<unknown, unknown> {
 /** Copies a value, wrapping the parts that need a msgpack extension. `checkValue` has bounded the depth. */
 function rebuild(value: unknown, needs: ValueNeeds | undefined): unknown {
   const subject = jsonOf(value);
+  if (isCut(subject)) return new PackedCutText(subject as string);
   if (typeof subject === "string") return needsExtension(subject) ? new PackedText(subject) : subject;
   if (typeof subject === "number") return needsExtension(subject) ? new PackedNegativeZero(subject) : subject;
   if (typeof subject !== "object" || subject === null) return subject;
@@ -129,8 +175,12 @@ function rebuild(value: unknown, needs: ValueNeeds | undefined): unknown {
       );
     case "map":
       return new PackedMap([...(subject as ReadonlyMap<unknown, unknown>)].flat().map(part));
-    case "object":
-      return Object.fromEntries(Object.entries(subject).map(([key, one]) => [key, part(one)]));
+    case "object": {
+      const entries = Object.entries(subject).map(([key, one]) => [key, part(one)] as const);
+      if (!entries.some(([key]) => isCut(key))) return Object.fromEntries(entries);
+      // msgpackr writes a Map as it writes an object, and its keys can be extensions.
+      return new Map(entries.map(([key, one]) => [isCut(key) ? new PackedCutText(key) : key, one]));
+    }
     case "pattern":
       return new RegExp((subject as RegExp).source, (subject as RegExp).flags);
     case "set":

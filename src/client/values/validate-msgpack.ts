@@ -5,6 +5,7 @@
 // `full-msgpack-codec.ts`.
 
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
+import { findSurrogate } from "./wtf8.ts";
 
 /** msgpack extensions with inline data: undefined, BigInt, typed array, Date, -0, string with a BOM. */
 const EXTENSIONS_WITH_BYTES = new Set([0x00, 0x42, 0x74, 0xff, 0x6e, 0x6f]);
@@ -14,13 +15,28 @@ const EXTENSIONS_BEFORE_VALUE = new Set([0x73, 0x65, 0x78, 0x6d]);
 const CONTAINERS_EACH_MAX = 3;
 const DEPTH_MAX = CONTAINERS_EACH_MAX * VALUE_DEPTH_MAX + 2;
 
-/** Returns why `bytes` are invalid; `undefined` if they are exactly one value that a client could pack. */
-export function scanValue(bytes: Uint8Array): string | undefined {
-  return new Scan(bytes).run();
+/** Stands for a WTF-8 string on its way to or from msgpackr, which knows only UTF-8. Never stored. */
+export const CUT_TEXT = 0x77;
+
+/** Where a string with half a surrogate pair is: its header, its first byte and its end. */
+export type CutText = readonly [head: number, start: number, end: number];
+
+/**
+ * Returns why `bytes` are invalid, or else their strings with half a surrogate pair, in order. They are valid
+ * if they are exactly one value that a client could pack.
+ */
+export function scanValue(bytes: Uint8Array): string | readonly CutText[] {
+  const scan = new Scan(bytes);
+  return scan.run() ?? scan.cutTexts;
 }
 
 class Scan {
+  readonly cutTexts: CutText[] = [];
   readonly #bytes: Uint8Array;
+  /** Whether the bytes contain an encoded surrogate, or something that looks like one. */
+  readonly #mayBeCut: boolean;
+  /** Where the current value begins. */
+  #head = 0;
   #position = 0;
   /** For each nesting depth, the number of values that remain to be read. */
   readonly #pending: number[] = [1];
@@ -28,6 +44,7 @@ class Scan {
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
+    this.#mayBeCut = findSurrogate(bytes, 0) >= 0;
   }
 
   run(): string | undefined {
@@ -38,6 +55,7 @@ class Scan {
         return this.#position === this.#bytes.length ? undefined : "bytes after the end";
       pending[pending.length - 1]! -= 1;
       if (this.#position >= this.#bytes.length) return "cut short";
+      this.#head = this.#position;
       const problem = this.#value(this.#bytes[this.#position++]!);
       if (problem !== undefined) return problem;
     }
@@ -47,7 +65,7 @@ class Scan {
     if (first < 0x80 || first >= 0xe0) return undefined; // fixint
     if (first < 0x90) return this.#open(2 * (first & 0x0f)); // fixmap
     if (first < 0xa0) return this.#open(first & 0x0f); // fixarray
-    if (first < 0xc0) return this.#skip(first & 0x1f); // fixstr
+    if (first < 0xc0) return this.#text(first & 0x1f); // fixstr
     if (first === 0xc1) return "an unknown type";
     if (first < 0xc4) return undefined; // nil, false, true
     // The types below come in runs, such as uint 8, 16, 32 and 64, in which the width doubles each time.
@@ -57,17 +75,25 @@ class Scan {
     if (first < 0xd0) return this.#skip(1 << (first - 0xcc)); // uint 8 to 64
     if (first < 0xd4) return this.#skip(1 << (first - 0xd0)); // int 8 to 64
     if (first < 0xd9) return this.#extension(1 << (first - 0xd4), first === 0xd4); // fixext 1 to 16
-    if (first < 0xdc) return this.#skip(this.#length(1 << (first - 0xd9))); // str 8 to 32
+    if (first < 0xdc) return this.#text(this.#length(1 << (first - 0xd9))); // str 8 to 32
     if (first < 0xde) return this.#open(this.#length(2 << (first - 0xdc))); // array 16, 32
     return this.#open(2 * this.#length(2 << (first - 0xde))); // map 16, 32
   }
 
   #extension(bytes: number, mayPrecedeValue: boolean): string | undefined {
     const type = this.#bytes[this.#position++] ?? -1;
+    if (type === CUT_TEXT) return this.#text(bytes);
     const skipped = this.#skip(bytes);
     if (skipped !== undefined) return skipped;
     if (EXTENSIONS_WITH_BYTES.has(type)) return undefined;
     return mayPrecedeValue && EXTENSIONS_BEFORE_VALUE.has(type) ? this.#open(1) : "an unknown extension";
+  }
+
+  #text(size: number): string | undefined {
+    const start = this.#position;
+    if (this.#mayBeCut && findSurrogate(this.#bytes.subarray(start, start + size), 0) >= 0)
+      this.cutTexts.push([this.#head, start, start + size]);
+    return this.#skip(size);
   }
 
   /** Enters a container of `count` values. Returns why it is invalid, if it is truncated or over a limit. */

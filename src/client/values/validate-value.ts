@@ -97,7 +97,7 @@ class ValueCheck implements ValueNeeds {
     const problem = isNothing ? "an object whose toJSON returns undefined" : problemOf(subject);
     if (problem !== undefined) throw invalid(frames, problem);
     if (typeof subject !== "object" || subject === null) {
-      this.needsRebuild ||= subject !== part || needsExtension(subject);
+      this.needsRebuild ||= subject !== part || needsExtension(subject) || isCut(subject);
       return;
     }
     const kind = kindOf(subject);
@@ -110,6 +110,7 @@ class ValueCheck implements ValueNeeds {
     if (++this.#containers > VALUE_CONTAINERS_MAX) throw tooMany();
     const required = kind === "error" ? ERROR_PARTS_REQUIRED : ALL_REQUIRED;
     const [parts, names] = partsOf(subject, kind, frames);
+    this.needsRebuild ||= kind === "object" && names?.some(isCut) === true;
     frames.push({ container: subject, parts, names, required, before: this.#containers, next: 0 });
   }
 
@@ -141,6 +142,11 @@ export function jsonOf(value: unknown): unknown {
 export function isWellFormed(text: string): boolean {
   // Node 20 has `String.prototype.isWellFormed`, but TypeScript's ES2023 types do not declare it.
   return (text as string & { isWellFormed(): boolean }).isWellFormed();
+}
+
+/** Whether the value is a string with half a surrogate pair (`wtf8.ts`). */
+export function isCut(value: unknown): boolean {
+  return typeof value === "string" && !isWellFormed(value);
 }
 
 /** Whether msgpackr would alter the primitive: it loses the sign of -0, and may drop a byte order mark. */
@@ -194,11 +200,7 @@ function partsOf(container: object, kind: ObjectKind, frames: readonly Frame[]):
 
 function propertiesOf(container: object, frames: readonly Frame[]): Parts {
   const names = Object.keys(container);
-  for (const name of names) {
-    if (name === "__proto__") throw invalid(frames, "an object with a property named __proto__");
-    if (!isWellFormed(name))
-      throw invalid(frames, "an object with a property name that is not valid Unicode");
-  }
+  if (names.includes("__proto__")) throw invalid(frames, "an object with a property named __proto__");
   return [names.map((name) => (container as Record<string, unknown>)[name]), names];
 }
 
@@ -209,10 +211,6 @@ function problemOf(value: unknown): string | undefined {
       return "a function";
     case "symbol":
       return "a symbol";
-    case "string":
-      return isWellFormed(value)
-        ? undefined
-        : "a string with half a surrogate pair, which is not valid Unicode";
     case "object":
       return value === null ? undefined : objectProblem(value);
     default:

@@ -1,5 +1,6 @@
 // Value serialisation. Strings, bytes and plain numbers are stored as they are, so that other clients and
-// `increment` can read them; everything else is msgpack, which nodes never parse.
+// `increment` can read them; everything else is msgpack, which nodes never parse. So is a string that UTF-8
+// cannot encode (`wtf8.ts`).
 //
 // Plain data, which most values are, is validated and converted in one pass. If any part is not plain or not
 // valid, the general codec (`full-msgpack-codec.ts`) handles the whole value instead, and reports any error.
@@ -15,6 +16,7 @@ import { FastMsgpackDecoder, NOT_PLAIN } from "./fast-msgpack-decoder.ts";
 import { FastMsgpackEncoder } from "./fast-msgpack-encoder.ts";
 import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
 import { hasRecords } from "./msgpack-record-format.ts";
+import { Shapes } from "./shapes.ts";
 import { isWellFormed } from "./validate-value.ts";
 
 export interface EncodedValue {
@@ -27,8 +29,9 @@ export type Decode = (format: ValueFormat, bytes: Uint8Array) => unknown;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-const writer = new FastMsgpackEncoder();
-const reader = new FastMsgpackDecoder();
+const shapes = new Shapes();
+const writer = new FastMsgpackEncoder(shapes);
+const reader = new FastMsgpackDecoder(shapes);
 
 /** Encoded values up to this length are allocated from Node's Buffer pool, which serves only small sizes. */
 const SHORT = 1_024;

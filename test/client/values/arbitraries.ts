@@ -9,13 +9,13 @@ const EDGES = [0x20, 0x40, 0x80, 0x100, 0x8000, 0x1_0000, 2 ** 31, 2 ** 32, 2 **
 const NUMBERS = around([0, ...EDGES, ...EDGES.map((edge) => -edge)]);
 const BIGINTS = [0n, -1n, 2n ** 63n - 1n, 2n ** 63n, 2n ** 64n - 1n, -(2n ** 63n)];
 const TIMES = around([0, 1_000, -1_000, 2 ** 32 * 1_000, 8.64e15 - 1, 1 - 8.64e15]);
-const UNITS = ["x", "\x7f", "\x80", "ü", "\u07ff", "\u0800", "€", "\ufffd", "🎉", "x\ufeff"];
+const UNITS = ["x", "\x7f", "\x80", "ü", "\u07ff", "\u0800", "€", "\ufffd", "🎉", "x\ufeff", "x\ud83d"];
 
 const text = fc.oneof(
   fc.string(),
   fc.string({ unit: "binary" }).filter((one) => !one.startsWith("\ufeff")),
   fc
-    .tuple(fc.constantFrom(...UNITS), fc.constantFrom(...around([11, 16, 32, 64, 85, 128, 256])))
+    .tuple(fc.constantFrom(...UNITS), fc.constantFrom(...around([11, 16, 24, 32, 64, 85, 96, 128, 256])))
     .map(([unit, count]) => unit.repeat(count)),
 );
 
@@ -29,6 +29,7 @@ const plainLeaf = fc.oneof(
   text,
   fc.constantFrom(...NUMBERS),
   fc.double().filter((number) => !Object.is(number, -0)),
+  fc.array(fc.double({ noInteger: true }), { maxLength: 3 }),
   fc.constantFrom(...BIGINTS),
   fc.constantFrom(...TIMES).map((time) => new Date(time)),
   fc.date({ noInvalidDate: true }),

@@ -8,6 +8,7 @@ import { Prng } from "../../../src/base/hashing/prng.ts";
 import { unpackGeneral } from "../../../src/client/values/full-msgpack-codec.ts";
 import { hasRecords } from "../../../src/client/values/msgpack-record-format.ts";
 import { decodeValue, encodeValue } from "../../../src/client/values/value-codec.ts";
+import { findSurrogate } from "../../../src/client/values/wtf8.ts";
 import { mutate } from "../../fuzz/mutate.ts";
 import { mixedValue, nested, plainValue, wide } from "./arbitraries.ts";
 
@@ -144,8 +145,8 @@ describe("decodeValue on hostile records", () => {
     expect(items).toBe(0x2000);
   });
 
-  test("compiles no code, whatever the names are", () => {
-    const rows = new Array(20).fill({ "a:r()});throw 1;({b": 1, '"]': 2, constructor: { prototype: 3 } });
+  test("compiles no code from names that are not identifiers", () => {
+    const rows = new Array(200).fill({ "a:r()});throw 1;({b": 1, '"]': 2, constructor: { prototype: 3 } });
     const bytes = withRecords(rows);
     const compile = vi.fn();
     vi.stubGlobal("Function", compile);
@@ -174,6 +175,8 @@ describe("decodeValue on hostile records", () => {
         expect((error as { code?: string }).code).toBe("ERR_PROTOCOL");
         continue;
       }
+      // msgpackr reads half a surrogate pair as U+FFFD.
+      if (findSurrogate(body, 0) >= 0) continue;
       accepted++;
       expect(shown(value), hexOf(body)).toBe(shown(unpackr.unpack(body)));
     }

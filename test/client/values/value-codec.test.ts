@@ -76,6 +76,10 @@ describe("encodeValue and decodeValue", () => {
       0,
     ],
     ["a regular expression", /a+b/gi, 0],
+    ["a text that was cut within an emoji", "Well done 🎉".slice(0, -1), 0],
+    ["long cut texts and names", { "\udc00": [`${"é🎉".repeat(99)}\ud83d`, "\ufeff\udf89\ud83d"] }, 0],
+    ["cut texts beside a Map", [new Map([["\ud83d", `${"x".repeat(300)}\ud83d`]]), { "a\udc00": 1 }], 0],
+    ["bytes that look like a cut text", [Uint8Array.of(0xed, 0xa0, 0x80), "한"], 0],
     ["long texts with a byte order mark", [`\ufeff${"x".repeat(100)}`, { t: "\ufeff" }], 0],
   ])("encodeValue keeps %s", (_, value, format) => {
     expect(encodeValue(value, LIMIT).format).toBe(format);
@@ -93,6 +97,10 @@ describe("encodeValue and decodeValue", () => {
       key: fc.string({ unit: "grapheme" }).filter((key) => key !== "__proto__"),
       values: [
         fc.string({ unit: "binary" }),
+        fc.string({
+          unit: fc.constantFrom("a", "\ud83d", "\udf89", "\ufffd", "\ufeff", "한"),
+          maxLength: 80,
+        }),
         fc.double(),
         fc.integer(),
         fc.bigInt(),
@@ -282,9 +290,6 @@ describe("encodeValue refusing", () => {
     ["URLSearchParams", { q: new URLSearchParams("a=1") }, "value.q is a URLSearchParams, which would come"],
     ["a Blob", new Blob(["a"]), "value is a Blob, which would come back empty"],
     ["an iterator", new Map([[1, 2]]).keys(), "value is a Map Iterator, which would come back empty"],
-    ["half a surrogate pair", "a\ud800b", "half a surrogate pair"],
-    ["half a surrogate pair inside", ["\udc00"], "value[0] is a string with half"],
-    ["half a surrogate pair in a name", { "\udc00": 1 }, "property name that is not valid Unicode"],
     ["a property named __proto__", JSON.parse('{"__proto__": 1}'), "a property named __proto__"],
     ["too deep", deep, "nested more than 128 deep"],
     [

@@ -1,0 +1,199 @@
+// Remembers the shapes of objects, so that the one-pass codec handles a property name with one comparison and
+// creates an object in one step. A shape is a list of property names. Shapes form a trie, like V8's hidden
+// classes: each adds one name to its parent. They never change the bytes of a value or its decoded form.
+//
+// 1. A name is added only after it has followed the same shape several times. The keys of a dictionary
+//    seldom do, so they are not remembered.
+// 2. There are at most `SHAPES_MAX` shapes. Only those that are no longer used make room for others.
+// 3. Stored names are untrusted. Code is compiled only for a recurring shape whose names are all short ASCII
+//    identifiers. No shape has the name `__proto__`.
+
+import { codeUnitAt } from "../../base/text/code-units.ts";
+import { interned } from "../../base/text/string-interning.ts";
+import { isFieldName } from "./msgpack-record-format.ts";
+import { isWellFormed, needsExtension } from "./validate-value.ts";
+
+/** The most names in a shape. V8 keeps an object literal with more as a hash table. */
+export const SHAPE_NAMES_MAX = 127;
+/** Room for some hundred kinds of rows, in about 4 MB. Objects of further shapes are handled name by name. */
+export const SHAPES_MAX = 8_192;
+/** How often a name must follow a shape to be added to it. */
+const SIGHTINGS_MIN = 4;
+/** The most names whose sightings are counted. At the limit, counting starts again. */
+const CANDIDATES_MAX = 1_024;
+/** How many names a full trie refuses before it drops unused shapes. This spreads the cost of a sweep. */
+const REFUSALS_MAX = 4_096;
+/** How many objects of a shape are assembled before its constructor is compiled, which costs as much. */
+const ASSEMBLED_MAX = 64;
+const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
+
+export type Properties = Record<string, unknown>;
+/** Creates an object whose property values are `values[start]` and those after it. */
+type Constructor = (values: readonly unknown[], start: number) => Properties;
+
+export interface Shape {
+  /** The shape without the last name; `undefined` for the empty shape. */
+  readonly parent: Shape | undefined;
+  readonly count: number;
+  /** The last name. */
+  readonly name: string;
+  /** The last name as msgpack: its size, and its bytes as little-endian words that are padded with zeros. */
+  readonly size: number;
+  readonly words: readonly number[];
+  /** A hash of all names. */
+  readonly hash: number;
+  children: Map<string, Shape> | undefined;
+  /** A prediction: the child that was used last. */
+  next: Shape | undefined;
+  /** A prediction: the first name of the last object that was the value of this property, or within it. */
+  inner: Shape | undefined;
+  /** Whether an object had this shape since the last sweep. The codec sets it. */
+  isUsed: boolean;
+  assembledCount: number;
+  construct: Constructor | undefined;
+}
+
+export class Shapes {
+  readonly empty: Shape = newShape(undefined, "", 0);
+  /** All shapes but the empty one, parents before their children. */
+  #all: Shape[] = [];
+  /** How often each shape that is not yet remembered was seen, by its hash. */
+  readonly #sightings = new Map<number, number>();
+  #refusals = 0;
+  #mayCompile = true;
+
+  get size(): number {
+    return this.#all.length;
+  }
+
+  /**
+   * Returns `shape` with one more name, and updates the prediction; `undefined` if that is not remembered.
+   * @param outer The property that contains the object.
+   */
+  extended(shape: Shape, name: string, outer: Shape): Shape | undefined {
+    const child = shape.children?.get(name) ?? this.#maybeAdd(shape, name);
+    if (child === undefined) return undefined;
+    if (shape === this.empty) outer.inner = child;
+    else shape.next = child;
+    return child;
+  }
+
+  /** Creates an object of this shape, whose property values are `values[start]` and those after it. */
+  create(shape: Shape, values: readonly unknown[], start: number): Properties {
+    shape.isUsed = true;
+    if (shape.construct !== undefined) return shape.construct(values, start);
+    if (++shape.assembledCount === ASSEMBLED_MAX) shape.construct = this.#compile(shape);
+    return assemble(shape, values, start);
+  }
+
+  #maybeAdd(parent: Shape, name: string): Shape | undefined {
+    if (parent.count === SHAPE_NAMES_MAX || !mayBeField(name)) return undefined;
+    const hash = hashOf(parent, name);
+    if (!this.#hasRecurred(hash)) return undefined;
+    if (this.#all.length === SHAPES_MAX) {
+      if (++this.#refusals === REFUSALS_MAX) this.#sweep();
+      return undefined;
+    }
+    if (!isWellFormed(name) || needsExtension(name)) return undefined;
+    const shape = newShape(parent, interned(name), hash);
+    parent.children ??= new Map();
+    parent.children.set(shape.name, shape);
+    this.#all.push(shape);
+    return shape;
+  }
+
+  #hasRecurred(hash: number): boolean {
+    if (this.#sightings.size === CANDIDATES_MAX) this.#sightings.clear();
+    const count = (this.#sightings.get(hash) ?? 0) + 1;
+    this.#sightings.set(hash, count % SIGHTINGS_MIN);
+    return count === SIGHTINGS_MIN;
+  }
+
+  /** Drops the shapes that no object had, or began with, since the last sweep. */
+  #sweep(): void {
+    for (const { parent, name, isUsed } of this.#all.toReversed()) {
+      // Only the empty shape has no parent.
+      if (isUsed) parent!.isUsed = true;
+      else parent!.children?.delete(name);
+    }
+    this.#all = this.#all.filter(({ isUsed }) => isUsed);
+    // A prediction would keep a dropped shape in use.
+    for (const shape of [this.empty, ...this.#all]) {
+      shape.isUsed = false;
+      shape.next = undefined;
+      shape.inner = undefined;
+    }
+    this.#refusals = 0;
+  }
+
+  #compile(shape: Shape): Constructor | undefined {
+    const names = namesOf(shape);
+    if (!this.#mayCompile || !names.every((name) => IDENTIFIER.test(name))) return undefined;
+    const properties = names.map((name, index) => `${name}: values[start + ${index}]`);
+    try {
+      return new Function("values", "start", `return { ${properties.join(", ")} };`) as Constructor;
+    } catch {
+      // The process forbids it, as with `--disallow-code-generation-from-strings`.
+      this.#mayCompile = false;
+      return undefined;
+    }
+  }
+}
+
+/** As {@link Shapes.create}, one property at a time. Recursion ends at `SHAPE_NAMES_MAX`. */
+export function assemble(shape: Shape, values: readonly unknown[], start: number): Properties {
+  if (shape.parent === undefined) return {};
+  const object = assemble(shape.parent, values, start);
+  addProperty(object, shape.name, values[start + shape.count - 1]);
+  return object;
+}
+
+/** Adds a property whose name is not `__proto__`. */
+export function addProperty(object: Properties, name: string, value: unknown): void {
+  try {
+    object[name] = value;
+  } catch {
+    // A frozen `Object.prototype` forbids assignments to its names, such as `constructor`.
+    Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true });
+  }
+}
+
+/** A name that begins with a digit is taken for a key of a dictionary, such as an ID or a date. */
+function mayBeField(name: string): boolean {
+  const first = codeUnitAt(name, 0);
+  return !(first >= 0x30 && first <= 0x39) && isFieldName(name);
+}
+
+function hashOf(parent: Shape, name: string): number {
+  let hash = ~parent.hash;
+  for (let index = 0; index < name.length; index++)
+    hash = Math.imul(hash ^ codeUnitAt(name, index), 0x0100_0193);
+  return hash;
+}
+
+function namesOf({ parent, name }: Shape): string[] {
+  return parent === undefined ? [] : [...namesOf(parent), name];
+}
+
+function newShape(parent: Shape | undefined, name: string, hash: number): Shape {
+  const text = Buffer.from(name);
+  const header = text.length < 0x20 ? [0xa0 | text.length] : [0xd9, text.length];
+  const size = header.length + text.length;
+  const bytes = Buffer.concat([Buffer.from(header), text], size + 3);
+  const words: number[] = [];
+  for (let at = 0; at < size; at += 4) words.push(bytes.readInt32LE(at));
+  return {
+    parent,
+    count: parent === undefined ? 0 : parent.count + 1,
+    name,
+    size,
+    words,
+    hash,
+    children: undefined,
+    next: undefined,
+    inner: undefined,
+    isUsed: false,
+    assembledCount: 0,
+    construct: undefined,
+  };
+}
