@@ -399,12 +399,12 @@ describe("The rules on packages", () => {
     expect(checkPackages({ dependencies: { ws: "9.0.0" } }, lockOf({ ...good, ws: "9.0.0" }))).toEqual([]);
   });
 
-  test("accept a caret range from the locked version, for a runtime dependency only", () => {
-    expect(checkPackages({ dependencies: { ws: "^8.21.0" } }, lockOf(good))).toEqual([]);
-    expect(checkPackages({ devDependencies: { ws: "^8.21.0" } }, lockOf(good))).toHaveLength(1);
+  test("accept a range from the locked version, for a runtime dependency only", () => {
+    expect(checkPackages({ dependencies: { ws: "~8.21.0" } }, lockOf(good))).toEqual([]);
+    expect(checkPackages({ devDependencies: { ws: "~8.21.0" } }, lockOf(good))).toHaveLength(1);
   });
 
-  test.each(["^8.20.0", "~8.21.0", "8.x", "*", "latest", ">=8.21.0"])("refuse the version %s", (version) => {
+  test.each(["~8.20.0", "^8.21.0", "8.x", "*", "latest", ">=8.21.0"])("refuse the version %s", (version) => {
     expect(checkPackages({ dependencies: { ws: version } }, lockOf(good))).toHaveLength(1);
   });
 

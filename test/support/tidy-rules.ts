@@ -172,7 +172,9 @@ export function checkPackages(manifest: PackageManifest, lockText: string): stri
     // An npm alias, which installs a second version of a package, is checked by the version that it names.
     const named = range.replace(/^npm:(?:@[^@/]+\/)?[^@/]+@/, "");
     // A runtime dependency may be a caret range from the locked version, so that applications get its fixes.
-    const version = range === manifest.dependencies?.[packageName] ? named.replace(/^\^/, "") : named;
+    // `ws` gets only patches, because `io/links/websocket-upgrade.ts` uses its private members.
+    const allowed = packageName === "ws" ? /^~/ : /^\^/;
+    const version = range === manifest.dependencies?.[packageName] ? named.replace(allowed, "") : named;
     const locked = lock.packages[`node_modules/${packageName}`]?.version;
     if (!/^\d+\.\d+\.\d+$/.test(version))
       violations.push(`package.json: ${packageName} is not exact: ${version}`);
