@@ -59,16 +59,19 @@ test("bench load exits 1 with its client's error when the server refuses the cli
   expect(code).toBe(1);
 });
 
-test("bench rebalance prints a result with one replica, and ignores RINGHOLD_SECRET", async () => {
+test("bench rebalance prints a result with one replica, despite RINGHOLD_SECRET and an unwritable chart", async () => {
   const flags =
     "--keys 0.1k --replicas 1 --nodes 1 --steps add --rate 50 --quiet-seconds 100ms --only ringhold --json";
   const env = { RINGHOLD_SECRET: "the secret of another cluster" };
 
-  const { code, stdout } = await ringhold(["bench", "rebalance", ...flags.split(" "), "--svg", ""], { env });
+  const { code, stdout, stderr } = await ringhold(["bench", "rebalance", ...flags.split(" "), "--svg", "."], {
+    env,
+  });
 
   expect(JSON.parse(stdout)).toMatchObject({
     settings: { keys: 100, copies: 1 },
     results: [{ subject: "Ringhold" }],
   });
+  expect(stderr).toContain("cannot write the chart");
   expect(code).toBe(0);
 });

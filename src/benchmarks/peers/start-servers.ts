@@ -4,14 +4,12 @@
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { createConnection } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { findFreePorts } from "../../local/free-port.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { commandFile } from "../../local/node-process.ts";
 import { waitFor } from "../../local/wait.ts";
+import { endingWithThisProcess, type TemporaryFolder, temporaryFolder } from "../leftovers.ts";
 import { requireRedis } from "./find-redis-server.ts";
 
 export interface Servers {
@@ -42,14 +40,14 @@ export async function startRingholdNodes(
   nodeArguments: readonly string[],
   command = commandFile(),
 ): Promise<Servers> {
-  const stateDirectory = mkdtempSync(join(tmpdir(), "ringhold-bench-"));
+  const { path: stateDirectory, remove } = temporaryFolder("ringhold-bench-");
   const cluster = await LocalCluster.start({ stateDirectory, nodes, basePort: 0, nodeArguments, command });
   if (nodes > 1) await cluster.untilSafe();
   const running = cluster.nodes();
   return {
     addresses: running.map(({ address }) => address),
     pids: running.flatMap(({ pid }) => (pid === undefined ? [] : [pid])),
-    stop: () => cluster.destroy(),
+    stop: () => cluster.destroy().finally(remove),
   };
 }
 
@@ -66,18 +64,21 @@ export async function startRedisCluster(
 ): Promise<RestartableServers> {
   const { cli } = requireRedis();
   const count = 3 + 3 * replicasEach;
-  const directory = mkdtempSync(join(tmpdir(), "redis-bench-"));
+  const folder = temporaryFolder("redis-bench-");
   const ports = await findFreePorts(2 * count);
   const clientPorts = ports.slice(0, count);
   const replication = ["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"];
   const startOne = (port: number, index: number) =>
-    spawnRedisClusterNode({ port, busPort: ports[count + index]!, directory }, [...replication, ...config]);
+    spawnRedisClusterNode({ port, busPort: ports[count + index]!, directory: folder.path }, [
+      ...replication,
+      ...config,
+    ]);
   const children = clientPorts.map(startOne);
   const addresses = clientPorts.map((port) => `127.0.0.1:${port}`);
   const servers = {
     addresses,
     pids: pidsOf(children),
-    stop: () => killAll(children, directory),
+    stop: () => killAll(children, folder),
     async end(index: number, signal: NodeJS.Signals) {
       children[index]!.kill(signal);
       await once(children[index]!, "exit");
@@ -113,7 +114,7 @@ export function spawnRedisClusterNode(
     ...["--cluster-enabled", "yes", "--cluster-port", `${busPort}`],
     ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
   ];
-  return spawn(requireRedis().server, [...flags, ...config], { stdio: "ignore" });
+  return endingWithThisProcess(spawn(requireRedis().server, [...flags, ...config], { stdio: "ignore" }));
 }
 
 function isRedisReady(cli: string, port: number, replicasEach: number): boolean {
@@ -139,7 +140,9 @@ async function startEach(
   flagsFor: (port: string) => readonly string[],
 ): Promise<Servers> {
   const ports = await findFreePorts(count);
-  const children = ports.map((port) => spawn(program, flagsFor(`${port}`), { stdio: "ignore" }));
+  const children = ports.map((port) =>
+    endingWithThisProcess(spawn(program, flagsFor(`${port}`), { stdio: "ignore" })),
+  );
   await Promise.all(ports.map(untilListening));
   return {
     addresses: ports.map((port) => `127.0.0.1:${port}`),
@@ -165,11 +168,11 @@ function pidsOf(children: readonly ChildProcess[]): number[] {
   return children.flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
 }
 
-/** Kills the processes with SIGKILL, waits until they have exited, and removes `directory` if given. */
-export async function killAll(children: readonly ChildProcess[], directory?: string): Promise<void> {
+/** Kills the processes with SIGKILL, waits until they have exited, and removes `folder` if given. */
+export async function killAll(children: readonly ChildProcess[], folder?: TemporaryFolder): Promise<void> {
   const running = children.filter((child) => child.exitCode === null && child.signalCode === null);
   const exits = running.map((child) => new Promise((resolve) => child.once("exit", resolve)));
   for (const child of running) child.kill("SIGKILL");
   await Promise.all(exits);
-  if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
+  folder?.remove();
 }

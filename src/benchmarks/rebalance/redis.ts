@@ -3,12 +3,11 @@
 // Slots move key by key, or by the atomic slot migration of Valkey 9, which streams them like a replica.
 
 import { type ChildProcess, execFile } from "node:child_process";
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 import { promisify } from "node:util";
 import { findFreePorts } from "../../local/free-port.ts";
 import { waitFor } from "../../local/wait.ts";
+import { temporaryFolder } from "../leftovers.ts";
 import { connectIoredis, type Ioredis, whyClientUnavailable } from "../load/clients.ts";
 import { findRedis, NO_REDIS, requireRedis } from "../peers/find-redis-server.ts";
 import { killAll, spawnRedisClusterNode, versionOf } from "../peers/start-servers.ts";
@@ -68,7 +67,7 @@ class RedisSubject implements Subject {
   readonly #rebalanceFlags: readonly string[];
   readonly copies = 1;
   readonly target = this.#makeTarget();
-  readonly #directory = mkdtempSync(join(tmpdir(), "redis-rebalance-"));
+  readonly #folder = temporaryFolder("redis-rebalance-");
   readonly #options: SubjectOptions;
   #masters: Master[] = [];
   #client: Ioredis | undefined;
@@ -147,13 +146,13 @@ class RedisSubject implements Subject {
   async stop(): Promise<void> {
     this.#client?.disconnect();
     const children = this.#masters.map(({ process }) => process);
-    await killAll(children, this.#directory);
+    await killAll(children, this.#folder);
     this.#masters = [];
   }
 
   async #startMaster(): Promise<Master> {
     const [port, busPort] = await findFreePorts(2);
-    const child = spawnRedisClusterNode({ port: port!, busPort: busPort!, directory: this.#directory });
+    const child = spawnRedisClusterNode({ port: port!, busPort: busPort!, directory: this.#folder.path });
     const master = { port: port!, process: child, cli: this.#program.cli };
     this.#masters.push(master);
     await waitFor(() => command(master, "ping").then(isPong, () => false), {

@@ -1,9 +1,6 @@
 // Runs the rebalance benchmark on Ringhold, using a local cluster of real processes. Each node's status says
 // how much data it has copied. The expected amount is computed by comparing the old and the new hash ring.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";
@@ -14,6 +11,7 @@ import { loadHashes } from "../../io/hashes.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
+import { type TemporaryFolder, temporaryFolder } from "../leftovers.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
 /** Time until a dead node is evicted: less than the default 60 s, so that the benchmark need not wait. */
@@ -23,20 +21,25 @@ const TIDY_TIMEOUT_MS = 20_000;
 const POLL_MS = 50;
 
 export async function startRinghold(options: SubjectOptions): Promise<Subject> {
-  const stateDirectory = mkdtempSync(join(tmpdir(), "ringhold-rebalance-"));
+  const folder = temporaryFolder("ringhold-rebalance-");
   const nodeArguments = [
     ...["--replicas", String(options.copies), "--dead-grace", `${DEAD_GRACE_MS}ms`, "--memory", "1gb"],
     ...["--log-level", "warn"],
   ];
   let cluster: LocalCluster | undefined;
   try {
-    cluster = await LocalCluster.start({ stateDirectory, nodes: options.nodes, basePort: 0, nodeArguments });
+    cluster = await LocalCluster.start({
+      stateDirectory: folder.path,
+      nodes: options.nodes,
+      basePort: 0,
+      nodeArguments,
+    });
     await cluster.untilSafe();
     const cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
-    return new RingholdSubject({ cluster, cache, options, stateDirectory });
+    return new RingholdSubject({ cluster, cache, options, folder });
   } catch (error) {
     await cluster?.stop();
-    rmSync(stateDirectory, { recursive: true, force: true });
+    folder.remove();
     throw error;
   }
 }
@@ -45,7 +48,7 @@ interface Parts {
   readonly cluster: LocalCluster;
   readonly cache: Cache;
   readonly options: SubjectOptions;
-  readonly stateDirectory: string;
+  readonly folder: TemporaryFolder;
 }
 
 class RingholdSubject implements Subject {
@@ -148,10 +151,10 @@ class RingholdSubject implements Subject {
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;
-    const { cache, cluster, stateDirectory } = this.#parts;
+    const { cache, cluster, folder } = this.#parts;
     await cache.close();
     await cluster.stop();
-    rmSync(stateDirectory, { recursive: true, force: true });
+    folder.remove();
   }
 
   #statuses(): Promise<Map<string, NodeStatus>> {

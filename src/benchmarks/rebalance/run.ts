@@ -16,6 +16,7 @@ import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { commandFile } from "../../local/node-process.ts";
 import { oneOf, parsePositiveInteger, parseReplicas, parseSecondsAsMs, parseSize } from "../arguments.ts";
+import { endingWithThisProcess } from "../leftovers.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
 import { withProgress } from "./progress.ts";
@@ -61,16 +62,24 @@ async function runWith(args: readonly string[]): Promise<number> {
   }
   const { keys, valueBytes, rate, nodes } = settings;
   const title = `${keys} keys of ${valueBytes} bytes, ${rate} calls a second, ${nodes} nodes: ${settings.steps.join(", ")}`;
-  const hasChart = results.length > 0 && settings.svgFile !== "";
-  if (hasChart) writeFileSync(settings.svgFile, svgChart(results, title));
   process.stdout.write(
     settings.isJson
       ? `${JSON.stringify({ environment: environment(), settings, results })}\n`
       : text(results, title),
   );
-  if (!settings.isJson && hasChart) process.stdout.write(`chart: ${settings.svgFile}\n`);
+  if (results.length > 0 && settings.svgFile !== "") saveChart(svgChart(results, title), settings);
   const own = results.find(({ subject }) => subject === "Ringhold");
   return own === undefined || isClean(own) ? 0 : 1;
+}
+
+function saveChart(svg: string, { svgFile, isJson }: Settings): void {
+  try {
+    writeFileSync(svgFile, svg);
+    if (!isJson) process.stdout.write(`chart: ${svgFile}\n`);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    tell(`note: cannot write the chart to ${svgFile} (${code}): name another file with --svg`);
+  }
 }
 
 /** Benchmarks one system in a new process, so that garbage left by an earlier run cannot slow it down. */
@@ -86,10 +95,7 @@ async function runInChildProcess(
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
     output += text;
   });
-  const onEnd = (): boolean => child.kill("SIGTERM");
-  process.once("SIGTERM", onEnd);
-  await once(child, "close");
-  process.off("SIGTERM", onEnd);
+  await once(endingWithThisProcess(child), "close");
   if (!output.startsWith("{"))
     throw new Error(`the benchmark process for ${name} exited without printing a result`);
   return (JSON.parse(output) as { results: SubjectResult[] }).results[0];
