@@ -64,7 +64,8 @@ export class SupervisorProcess {
     this.#pending.delete(id);
     if (this.#pending.size === 0 && this.#child.connected) {
       this.#child.unref();
-      this.#child.channel?.unref();
+      // Bun's channel has no `unref`, and follows the child's.
+      this.#child.channel?.unref?.();
     }
     if (error !== undefined) throw new CacheError(error.code, error.message);
     return value as Awaited<ReturnType<Supervisor[Method]>>;

@@ -60,6 +60,10 @@ for (const { runtime, flags, withTls } of RUNTIMES) {
       expect(await clientOutput(context, TLS)).toMatch(withTls);
     });
 
+    test("ringhold/testing kills a node, and lets the program exit", async (context) => {
+      expect(await outputOf(context, "test-cluster.mjs", {})).toBe("ok\n");
+    });
+
     test("embedded nodes form a cluster, and keep their keys when one stops", async (context) => {
       expect((await outputOf(context, "nodes.mjs", {})).replaceAll(BUSY_LOOP_WARNING, "")).toBe("ok\n");
     });
