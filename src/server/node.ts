@@ -26,8 +26,9 @@ import { advertisedAddress, bindAddress, holdConnections, listen } from "./links
 import { NodeComponents, type ShellSetup } from "./node-components.ts";
 import type { FinalState, NodeHosting } from "./node-hosting.ts";
 import { nameByAddress } from "./node-name.ts";
+import { adaptLogger } from "./observability/application-logger.ts";
 import { createHttpServer, type HttpPages, servePages, type Verdict } from "./observability/http.ts";
-import { createLogger, type NodeLogger, neverThrowing } from "./observability/logger.ts";
+import { createLogger, type NodeLogger } from "./observability/logger.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "./options.ts";
 import { warnIfMemoryLimitLow } from "./resources/entry-allocator.ts";
 import { affordableConnections } from "./resources/file-descriptors.ts";
@@ -166,7 +167,7 @@ class NodeServer implements RunningServer {
     hosting: NodeHosting,
   ): Promise<NodeServer> {
     const hashes = await loadHashes();
-    const logger = neverThrowing(
+    const logger = adaptLogger(
       hosting.loggerOf?.(options.name) ?? options.logger ?? createLogger(options.logLevel, options.name),
     );
     // Load credentials before listening: a node with invalid credential files must never be reachable.

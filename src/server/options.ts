@@ -185,7 +185,7 @@ export interface NodeOptions {
   readonly connectionsPerAddressMax?: number | undefined;
   /** The level of the log, which is written to stderr as JSON lines. @default "silent" */
   readonly logLevel?: LogLevel | undefined;
-  /** A pino logger, or any object with its `error`, `warn`, `info` and `debug`. Replaces `logLevel`. */
+  /** pino, winston, bunyan, `console`, or an object with pino's four methods. Replaces `logLevel`. */
   readonly logger?: NodeLogger | undefined;
   /** Called with each event, in order. Must not throw or block. @default none */
   readonly onEvent?: ((event: NodeEvent) => void) | undefined;
@@ -550,6 +550,6 @@ function resolveLogger(value: NodeLogger | undefined): NodeLogger | undefined {
     typeof value === "object" &&
     value !== null &&
     (["error", "warn", "info", "debug"] as const).every((method) => typeof value[method] === "function");
-  if (!isLogger) throw invalidOption("logger", "a pino logger (error, warn, info, debug)", value);
+  if (!isLogger) throw invalidOption("logger", "a logger with error, warn, info and debug", value);
   return value;
 }

@@ -3,6 +3,7 @@
 import { CacheError } from "../../base/errors.ts";
 import { deferred, withTimeout } from "../../server/async-helpers.ts";
 import { lookUp } from "../../server/links/dns.ts";
+import { withPlainError } from "../../server/observability/application-logger.ts";
 import { LOG_LEVELS, type NodeLogger } from "../../server/observability/logger.ts";
 import type { HostChannel } from "../channel/host-channel.ts";
 import {
@@ -162,9 +163,10 @@ export class HostUsers {
     const isBrief = "ms" in facts && Number(facts.ms) < PAUSE_MS_MIN;
     const isProblem =
       level === "error" || (level === "warn" && !((this.#isLocal || isBrief) && PAUSES.test(text)));
-    if (reader !== undefined) reader.channel.send({ kind: "log", node, level, facts: plain(facts), text });
+    if (reader !== undefined)
+      reader.channel.send({ kind: "log", node, level, facts: withPlainError(facts), text });
     else if (isProblem && readers.every(({ logLevel }) => logLevel === undefined))
-      this.warn(`The cache's node reports: ${text}`, ` ${JSON.stringify(plain(facts))}`);
+      this.warn(`The cache's node reports: ${text}`, ` ${JSON.stringify(withPlainError(facts))}`);
   }
 
   #deliverWarnings(): void {
@@ -183,10 +185,4 @@ function sendHeartbeat({ identity, channel }: User): void {
 
 function isReading({ isLegacy, channel }: User): boolean {
   return !isLegacy && channel.socket.writableLength < UNREAD_BYTES_MAX;
-}
-
-/** JSON would drop the message and stack of an error. */
-function plain(facts: object): object {
-  if (!("err" in facts && facts.err instanceof Error)) return facts;
-  return { ...facts, err: { ...facts.err, message: facts.err.message, stack: facts.err.stack } };
 }

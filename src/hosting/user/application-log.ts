@@ -1,11 +1,7 @@
 // Writes the log lines and warnings of a host's node in the application's process.
 
-import {
-  createLogger,
-  type LogLevel,
-  type NodeLogger,
-  neverThrowing,
-} from "../../server/observability/logger.ts";
+import { adaptLogger, wantsDebugLines } from "../../server/observability/application-logger.ts";
+import { createLogger, type LogLevel, type NodeLogger } from "../../server/observability/logger.ts";
 import type { NodeOptions } from "../../server/options.ts";
 import type { HostMessage } from "../channel/host-messages.ts";
 import { warn, warnNow } from "../warn.ts";
@@ -16,10 +12,8 @@ export class ApplicationLog {
   #logger: NodeLogger | undefined;
 
   constructor({ logger, logLevel }: NodeOptions) {
-    // A logger without pino's `level` filters for itself.
-    const { level = "debug" } = (logger ?? {}) as { readonly level?: unknown };
-    this.level = logger === undefined ? logLevel : level === "debug" || level === "trace" ? "debug" : "info";
-    this.#logger = logger && neverThrowing(logger);
+    this.level = logger === undefined ? logLevel : wantsDebugLines(logger) ? "debug" : "info";
+    this.#logger = logger && adaptLogger(logger);
   }
 
   /** Writes a log line or a warning, and ignores other messages. */

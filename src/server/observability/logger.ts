@@ -41,17 +41,3 @@ export function createLogger(
   const logger = pino(options, { write: (line) => sink.write(escapeWithinLines(line)) });
   return logger;
 }
-
-/** Wraps a logger and swallows its exceptions, which some throw on a full disk. */
-export function neverThrowing(logger: NodeLogger): NodeLogger {
-  const log =
-    (level: "error" | "warn" | "info" | "debug") =>
-    (facts: object, text: string): void => {
-      try {
-        logger[level](facts, text);
-      } catch {
-        // The logger itself failed, so the error cannot be reported.
-      }
-    };
-  return { error: log("error"), warn: log("warn"), info: log("info"), debug: log("debug") };
-}
