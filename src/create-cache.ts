@@ -3,6 +3,7 @@
 
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
+import { mistypedVariables } from "./base/text/mistyped-variables.ts";
 import { Cache } from "./client/api/cache.ts";
 import { resolveClientOptions } from "./client/api/options.ts";
 import { ClientDriver } from "./client/client-driver.ts";
@@ -74,7 +75,8 @@ async function openCache(
   settings: Settings,
   onClose: (close: () => Promise<void>) => Promise<void>,
 ): Promise<Cache> {
-  for (const remark of unitRemarks(settings, process.env)) warn(remark);
+  for (const remark of [...mistypedVariables(process.env), ...unitRemarks(settings, process.env)])
+    warn(remark);
   const hashes = await loadHashes();
   const backend = await openBackend(settings);
   const driver = new ClientDriver(backend.client, hashes, backend.dial);

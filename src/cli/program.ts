@@ -4,6 +4,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command, CommanderError } from "commander";
+import { mistypedVariables } from "../base/text/mistyped-variables.ts";
 import { redact } from "../base/text/redact.ts";
 import { packageFolder } from "../local/package-folder.ts";
 import { benchCommand } from "./commands/bench.ts";
@@ -21,11 +22,12 @@ import { snapshotCommand } from "./commands/snapshot.ts";
 import { statusCommand } from "./commands/status.ts";
 import { userCommand } from "./commands/user.ts";
 import { describeError, EXIT, errorLine, exitCodeOf, QuietExit } from "./errors.ts";
-import { isJsonAsked, printMessage } from "./output/output.ts";
+import { isJsonAsked, printMessage, printNote } from "./output/output.ts";
 
 /** Runs the command that the arguments name, prints any error on stderr, and returns the exit code. */
 export async function runProgram(args: readonly string[]): Promise<number> {
   const isJson = isJsonAsked(args);
+  for (const remark of mistypedVariables(process.env)) printNote(remark);
   try {
     await buildProgram(isJson).parseAsync([...args], { from: "user" });
     return Number(process.exitCode ?? EXIT.fine);

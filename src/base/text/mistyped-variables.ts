@@ -1,0 +1,31 @@
+// Finds environment variables that are near misses of Ringhold's. They would be ignored without a word.
+
+import { nearestName } from "./did-you-mean.ts";
+
+const PREFIX = "RINGHOLD";
+
+/** Every variable that `createCache` or a command reads or sets, without the prefix. A node's come first. */
+export const VARIABLES: readonly string[] = `
+  URL JOIN CLUSTER SECRET SECRET_FILE USER USERS_FILE TLS_CA TLS_CERT TLS_KEY IN_PROCESS LOCAL ADVERTISE
+  BOOTSTRAP CORES DATA DEAD_GRACE EVICTION LEAVE_ON_STOP LISTEN LOG_LEVEL MEMORY NAME PROBATION READ RECOVER
+  REDIS REDIS_CLUSTER REDIS_UNORDERED REPLICAS SNAPSHOT_EVERY STOP_TIMEOUT VALUE_BYTES_MAX WEIGHT WRITE ZONE
+  ALLOW AS BY CHECK DETACH DRY_RUN FOR IF_ABSENT IF_PRESENT IF_VERSION JSON KEY KEYS KILL_AFTER LEASE LIMIT
+  LOCK_TOKEN MEASURE NODES PINNED PORT PREFIX PRINT READS REDIS_PORT RUNNING SIMULATE SKIP STATE SURVIVE
+  TIMEOUT TIME_ZONE TTL TTL_UNIT VALUE WAIT WATCH WRITES YES`
+  .trim()
+  .split(/\s+/);
+
+/** What Kubernetes and Docker define for each service, such as RINGHOLD_NODES_PORT for `ringhold-nodes`. */
+const SERVICE_LINK = /_(SERVICE_HOST|PORT)(_|$)/;
+
+/** Returns a remark for each variable that resembles one that is not set. Never quotes a value. */
+export function mistypedVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
+  return Object.keys(environment).flatMap((name) => {
+    const [, prefix = "", rest = ""] = /^([a-z]+)[_-](.+)/i.exec(name) ?? [];
+    if (nearestName(prefix, [PREFIX]) === undefined || SERVICE_LINK.test(name) || !environment[name])
+      return [];
+    const nearest = nearestName(rest, VARIABLES);
+    if (nearest === undefined || environment[`${PREFIX}_${nearest}`]) return [];
+    return [`The variable ${name} is ignored: did you mean ${PREFIX}_${nearest}?`];
+  });
+}
