@@ -19,6 +19,8 @@ export interface LocalClusterOptions {
   readonly places?: readonly NodeHost[];
   /** Further flags for every node, such as `["--memory", "64mb"]`. */
   readonly nodeArguments?: readonly string[];
+  /** Flags for the `node` program of every node. */
+  readonly v8Flags?: readonly string[];
   /** Chooses the nodes' ports instead of `basePort`, and may cut nodes off. */
   readonly network?: LocalNetwork;
   /** Tracks the nodes' processes. With one, no other process can open the cluster. @default the system's */

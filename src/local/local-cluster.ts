@@ -63,6 +63,7 @@ export class LocalCluster {
       owner: options.isDetached === true ? undefined : identifyProcess(process.pid),
       basePort,
       nodeArguments: options.nodeArguments ?? [],
+      v8Flags: options.v8Flags,
       clusterName: options.clusterName,
       secretFile: options.secretFile === undefined ? undefined : resolve(options.secretFile),
       dataDirectory: options.dataDirectory === undefined ? undefined : resolve(options.dataDirectory),

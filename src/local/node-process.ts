@@ -54,7 +54,7 @@ function nodeArguments(entry: NodeEntry, { state, seeds }: SpawnOptions): string
     "--owner-pid": state.owner?.pid,
   };
   return [
-    ...[entry.command ?? commandFile(), "node"],
+    ...[...(state.v8Flags ?? []), entry.command ?? commandFile(), "node"],
     ...Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, `${value}`])),
     ...(seeds.length === 0 ? ["--bootstrap"] : ["--join", seeds.join(",")]),
     ...state.nodeArguments,

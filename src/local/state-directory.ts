@@ -51,6 +51,7 @@ export interface ClusterState {
   readonly redisBasePort?: number | undefined;
   /** Flags that every node of this cluster is started with. */
   readonly nodeArguments: readonly string[];
+  readonly v8Flags?: readonly string[] | undefined;
   /** The cluster's name, unless it is the default. */
   readonly clusterName?: string | undefined;
   /** Path of the cluster's secret file, if any. The secret itself is never stored in `cluster.json`. */

@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,12 +10,14 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { NodeStatus } from "../../src/core/status.ts";
 import { connect } from "../../src/index.ts";
 import { findFreePorts, isPortFree } from "../../src/local/free-port.ts";
+import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { fetchNodeStatus } from "../../src/local/node-http.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { COMMAND } from "../support/ensure-built.ts";
 import { ringhold, ringholdProcess } from "../support/run-command.ts";
 
 const KEYS = Array.from({ length: 500 }, (_, index) => `key:${index}`);
+const V8_FLAG = "--max-inlined-bytecode-size=460";
 
 /** A running `ringhold node --cores`. */
 interface Machine {
@@ -29,7 +31,7 @@ interface Machine {
 }
 
 function startMachine(args: readonly string[], env: NodeJS.ProcessEnv = {}): Machine {
-  const child = spawn(process.execPath, [COMMAND, "node", ...args], { env });
+  const child = spawn(process.execPath, [V8_FLAG, COMMAND, "node", ...args], { env });
   const closed = once(child, "close").then(([code]) => code);
   onTestFinished(async () => {
     child.kill("SIGTERM");
@@ -79,6 +81,23 @@ async function readKeys(server: string): Promise<unknown[]> {
   return await cache.getMany(KEYS);
 }
 
+test("ringhold cluster start passes its V8 flags to its nodes, and to those added later", async () => {
+  const state = mkdtempSync(join(tmpdir(), "ringhold-test-"));
+  onTestFinished(async () => {
+    await ringhold(["cluster", "stop", "--state", state]);
+    rmSync(state, { recursive: true, force: true });
+  });
+  const start = ["cluster", "start", "--nodes", "1", "--port", "0", "--detach", "--state", state];
+
+  await once(spawn(process.execPath, [V8_FLAG, COMMAND, ...start], { stdio: "ignore" }), "exit");
+  await ringhold(["cluster", "add", "--state", state]);
+
+  const commands = LocalCluster.open(state)
+    .nodes()
+    .map(({ pid }) => readFileSync(`/proc/${pid}/cmdline`, "utf8"));
+  expect(commands.map((command) => command.includes(V8_FLAG))).toEqual([true, true]);
+});
+
 describe("ringhold node --cores", () => {
   test("restarts a killed node but not a removed one, and leaves none behind when it is killed", async () => {
     const port = await freeRange(3);
@@ -101,6 +120,7 @@ describe("ringhold node --cores", () => {
     });
     expect([first, second, third].map((address) => machine.pids(address).length)).toEqual([2, 1, 1]);
     expect(await readKeys(first)).toEqual(KEYS);
+    expect(readFileSync(`/proc/${machine.pids(first)[1]}/cmdline`, "utf8")).toContain(V8_FLAG);
     machine.child.kill("SIGKILL");
     await machine.closed;
     expect(await Promise.all([port, port + 1].map((each) => isPortFree(each)))).toEqual([true, true]);

@@ -22,6 +22,7 @@ import { redraw } from "../output/live-view.ts";
 import { renderMembers, renderVerdict, stateOf, worstVerdict } from "../output/members-table.ts";
 import { commandName, paintFor, printJson, printLine, printMessage } from "../output/output.ts";
 import { untilInterrupted } from "../process/signals.ts";
+import { givenV8Flags } from "../process/v8-flags.ts";
 
 interface StartOptions extends SharedNodeFlags {
   readonly nodes: number;
@@ -82,6 +83,7 @@ async function start(options: StartOptions): Promise<void> {
         ...(options.redisCluster ? ["--redis-cluster"] : []),
         ...(options.redisUnordered ? ["--redis-unordered"] : []),
       ],
+      v8Flags: givenV8Flags(process),
       clusterName: options.cluster,
       secretFile: options.secretFile,
       dataDirectory: options.data,

@@ -21,6 +21,7 @@ import { type CoreNode, coreNodes } from "./per-core-node-flags.ts";
 import { untilInterrupted } from "./signals.ts";
 import type { NodeReport } from "./supervisor-channel.ts";
 import { usableCores } from "./usable-cores.ts";
+import { givenV8Flags } from "./v8-flags.ts";
 
 const BACKOFF_MS_MIN = 100;
 /** Longest delay before a restart. Well below the 60 s after which the cluster evicts a dead node. */
@@ -60,6 +61,7 @@ export async function runSupervisor(flags: NodeFlags, cores: number | "all"): Pr
 class Supervisor {
   readonly #logger: NodeLogger;
   readonly #stopMsMax: number;
+  readonly #v8Flags = givenV8Flags(process);
   /** The running node processes, each with the reports (such as "listening") that it has sent over IPC. */
   readonly #running = new Map<ChildProcess, ReadonlySet<NodeReport>>();
   readonly #stopping = new AbortController();
@@ -123,7 +125,8 @@ class Supervisor {
   }
 
   async #runOnce(flags: NodeFlags): Promise<NodeExit> {
-    const child = spawn(process.execPath, [commandFile(), "node", "--supervised", ...nodeArguments(flags)], {
+    const args = [...this.#v8Flags, commandFile(), "node", "--supervised", ...nodeArguments(flags)];
+    const child = spawn(process.execPath, args, {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
       env: nodeEnvironment(),
     });

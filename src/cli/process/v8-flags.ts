@@ -1,6 +1,7 @@
 // V8 flags for a `ringhold node` process. An embedded node sets none: they would affect its application.
 // V8 prints an error for a flag that it does not know, so some are set only on Node.js 20.
 
+import { spawnSync } from "node:child_process";
 import { type MemoryLimit, tightestLimit } from "../../server/resources/memory-limits.ts";
 
 type Runtime = Pick<NodeJS.Process, "version" | "execArgv">;
@@ -36,6 +37,20 @@ export function smallQuotaFlags(runtime: Runtime): string[] {
 export function servingFlags(runtime: Runtime, mayGrowHeap: boolean): string[] {
   if (!isNode20(runtime)) return [];
   return withoutGiven([OPTIMIZE_EARLY, ...OPTIMIZE_CHEAPLY, ...(mayGrowHeap ? [COLLECT_LATE] : [])], runtime);
+}
+
+/**
+ * The V8 flags that this process was started with, for the nodes that it starts. Node's own options are left
+ * out: `--inspect` would compete for its port, and `--env-file` would configure every node alike.
+ */
+export function givenV8Flags({
+  execArgv,
+  execPath,
+}: Pick<NodeJS.Process, "execArgv" | "execPath">): string[] {
+  if (execArgv.length === 0) return [];
+  const { stdout } = spawnSync(execPath, ["--v8-options"], { encoding: "utf8", windowsHide: true });
+  const known = new Set(stdout?.match(/(?<=^ {2})--[\w-]+/gm)?.map(nameOf));
+  return execArgv.filter((flag) => flag.startsWith("--") && known.has(nameOf(flag)));
 }
 
 /** False if the limits are unknown. */

@@ -1,6 +1,11 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { hasSpareMemory, servingFlags, smallQuotaFlags } from "../../../src/cli/process/v8-flags.ts";
+import {
+  givenV8Flags,
+  hasSpareMemory,
+  servingFlags,
+  smallQuotaFlags,
+} from "../../../src/cli/process/v8-flags.ts";
 
 const GIB = 2 ** 30;
 
@@ -10,6 +15,13 @@ test.each([
   ["v20.19.0", ["--turbo_inlining", "--interrupt-budget=1"], []],
 ])("smallQuotaFlags on Node.js %s started with %j returns %j", (version, execArgv, flags) => {
   expect(smallQuotaFlags({ version, execArgv })).toEqual(flags);
+});
+
+test("givenV8Flags returns V8's flags, and none of Node's own", () => {
+  const flags = ["--max_old_space_size=99", "--no-turbo-inlining", "--turbo-loop-peeling"];
+  const execArgv = ["--inspect=0", "--env-file=.env", "--import", "jitless", ...flags];
+
+  expect(givenV8Flags({ execArgv, execPath: process.execPath })).toEqual(flags);
 });
 
 test("servingFlags lets the heap grow only with spare memory", () => {
