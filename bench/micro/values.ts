@@ -4,15 +4,18 @@
 // only one in release 0.2.0. The codecs alternate over all values, so that V8 cannot specialize them for one
 // object shape. The last value is the worst case: the fast codec must fall back at its last element.
 //
-// Run with `npm run bench -- values [ROUNDS]`.
+// Run with `npm run bench -- values [ROUNDS] [FOLDER]`. The folder's JSON files replace the generated
+// documents.
 
 import { ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts";
 import { packGeneral, unpackGeneral } from "../../src/client/values/full-msgpack-codec.ts";
 import { decodeValue, encodeValue } from "../../src/client/values/value-codec.ts";
 import { VALUES } from "../compare/app/workloads.ts";
+import { generateDocuments, readDocuments } from "../lib/documents.ts";
 import { median } from "../lib/median.ts";
 
 const rounds = Number(process.argv[2] ?? 7);
+const folder = process.argv[3];
 const WARMUP_ROUNDS = 2;
 /** Each measurement repeats its value until it has processed about this many bytes, counted as JSON. */
 const BATCH_BYTES = 1_000_000;
@@ -44,6 +47,7 @@ const SAMPLES: Readonly<Record<string, unknown>> = {
     title: `Товар ${id}`,
   })),
   "2,000 distinct names": Object.fromEntries(Array.from({ length: 2_000 }, (_, id) => [`user:${id}`, id])),
+  ...(folder === undefined ? generateDocuments() : readDocuments(folder)),
   "rows, then a Map": [...VALUES.rows, new Map()],
 };
 

@@ -5,7 +5,7 @@ import { deepStrictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cpuMicrosOf, ownCpuMicros } from "../../../src/benchmarks/load/cpu-time.ts";
 import { type ClientName, openClient } from "./clients.ts";
-import { VALUES, type Workload } from "./workloads.ts";
+import { valuesOf, type Workload } from "./workloads.ts";
 
 export interface Task {
   readonly client: ClientName;
@@ -33,7 +33,7 @@ export interface Result {
 }
 
 const task = JSON.parse(process.argv[2]!) as Task;
-const { operation, value, callers, rate } = task.workload;
+const { operation, callers, rate } = task.workload;
 const calls = await openClient(task.client, task.addresses, task.workload);
 const keys = Array.from({ length: operation === "increment" ? 5_000 : 200 }, (_, index) => `key:${index}`);
 const isRead = operation === "get" && task.client !== "sockets";
@@ -71,7 +71,7 @@ async function measure(durationMs: number): Promise<Cost> {
 
 if (isRead) {
   for (const key of keys) await calls.set(key);
-  deepStrictEqual(await calls.get(keys[0]!), VALUES[value]);
+  deepStrictEqual(await calls.get(keys[0]!), valuesOf(task.workload)[0]);
 }
 const measuringCold = measure(task.coldMs);
 for (let index = 0; index < callers; index++) void callForever();

@@ -4,7 +4,7 @@
 import { createRequire } from "node:module";
 import type { connect } from "../../../src/index.ts";
 import { connectSockets } from "./bare-sockets.ts";
-import { type Operation, VALUES, type Workload } from "./workloads.ts";
+import { type Operation, valuesOf, type Workload } from "./workloads.ts";
 
 const require = createRequire(import.meta.url);
 const TTL_SECONDS = 600;
@@ -43,8 +43,13 @@ export async function openClient(
   addresses: readonly string[],
   workload: Workload,
 ): Promise<Calls> {
-  const value = VALUES[workload.value];
-  const text = (): string => (typeof value === "string" ? value : JSON.stringify(value));
+  const values = valuesOf(workload);
+  let turn = 0;
+  const value = (): unknown => values[turn++ % values.length];
+  const text = (): string => {
+    const next = value();
+    return typeof next === "string" ? next : JSON.stringify(next);
+  };
   const url = `redis://${addresses[0]}`;
   switch (name) {
     case "ringhold":
@@ -71,7 +76,7 @@ export async function openClient(
 
 async function openRinghold(
   addresses: readonly string[],
-  value: unknown,
+  value: () => unknown,
   name: keyof typeof RINGHOLD_OPTIONS,
 ): Promise<Calls> {
   // Load the built package rather than the sources, because that is what applications run.
@@ -79,7 +84,7 @@ async function openRinghold(
   const cache = await library.connect({ seeds: addresses, ...RINGHOLD_OPTIONS[name] });
   return {
     get: (key) => cache.get(key),
-    set: (key) => cache.set(key, value, 1_000 * TTL_SECONDS),
+    set: (key) => cache.set(key, value(), 1_000 * TTL_SECONDS),
     increment: (key) => cache.increment(key, 1, "1m"),
     close: () => cache.close(),
   };

@@ -1,10 +1,13 @@
 // The workloads of the `app` benchmark, one per row of its result table, and the values that they store.
 
+import { generateDocuments } from "../../lib/documents.ts";
+
 export type Operation = "get" | "set" | "increment";
 
 export interface Workload {
   readonly operation: Operation;
-  readonly value: keyof typeof VALUES;
+  /** With `documents`, the sets take turns with several kinds of JSON documents. */
+  readonly value: keyof typeof VALUES | "documents";
   readonly callers: number;
   /** Calls a second, started on a schedule. @default each caller makes its calls back to back */
   readonly rate?: number;
@@ -40,6 +43,10 @@ export const VALUES = {
   page: '<div class="row"><a href="/p/1">Größe</a></div>'.repeat(2_100),
 } as const;
 
+export function valuesOf({ value }: Workload): readonly unknown[] {
+  return value === "documents" ? Object.values(generateDocuments()) : [VALUES[value]];
+}
+
 function workload(operation: Operation, value: Workload["value"], callers = 8): Workload {
   return { operation, value, callers };
 }
@@ -61,6 +68,8 @@ export const ROWS: readonly Row[] = [
     useRecords: true,
   },
   { name: "set-rows", title: "set, 300 rows, 8 callers", workload: workload("set", "rows") },
+  { name: "get-documents", title: "get, JSON documents, 8 callers", workload: workload("get", "documents") },
+  { name: "set-documents", title: "set, JSON documents, 8 callers", workload: workload("set", "documents") },
   { name: "set-page", title: "set, 103 kB of text, 8 callers", workload: workload("set", "page") },
   ...(["get", "set", "increment"] as const).map((operation) => ({
     name: `${operation}-paced`,

@@ -33,6 +33,8 @@ const REMOTE: readonly Row[] = [
   ...OPERATIONS.map((operation): Row => ({ operation, value: "session", callers: 1 })),
   { operation: "get", value: "rows", callers: 8, detail: " of 50 kB" },
   { operation: "set", value: "rows", callers: 8, detail: " of 50 kB" },
+  { operation: "get", value: "documents", callers: 8, detail: " of JSON documents" },
+  { operation: "set", value: "documents", callers: 8, detail: " of JSON documents" },
 ];
 const NEAR: Row = {
   ...MANY,
