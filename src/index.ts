@@ -36,7 +36,7 @@ export type { EventStream } from "./client/events/buffered-stream.ts";
 export type { KeyEvent, SubscribeOptions } from "./client/events/open-streams.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export type { LoadContext } from "./client/load/loader-types.ts";
-export { type LoadOptions, loaded } from "./client/load/options.ts";
+export { type LoadOptions, loaded, type WaitUntil } from "./client/load/options.ts";
 export type { Election, Leader } from "./client/locks/election.ts";
 export type { Lock } from "./client/locks/lock.ts";
 export type { ReadFrom } from "./client/state-machine-types.ts";

@@ -29,7 +29,10 @@ export type ErrorCode = (typeof ERROR_CODES)[number];
 /** Whether a failed write took effect: `"no"` if it certainly did not, `"maybe"` if that is unknown. */
 export type Applied = "no" | "maybe";
 
-/** Structured context of an error, for logs and programs. Never contains a cached value or a secret. */
+/**
+ * Structured context of an error, for logs and programs. Never contains a cached value or a credential.
+ * The error of a call has `operation`, such as `"get"` or `"hash.set"`, and `key` if the call has one key.
+ */
 export type ErrorDetails = Readonly<Record<string, unknown>>;
 
 export interface CacheErrorOptions {
@@ -61,8 +64,8 @@ shareAcrossCopies(CacheError, "CacheError");
 
 /**
  * Creates a {@link CacheError} without a stack trace, for cases where thousands of calls fail at once.
- * Capturing the stack takes 20 of the 22 microseconds that an error costs. For an asynchronous failure, the
- * stack would show only the client's internals anyway.
+ * Capturing the stack takes 20 of the 22 microseconds that an error costs, and it would show only the
+ * client's internals. The caller gets a copy with a stack of its own.
  */
 export function cacheErrorWithoutStack(
   code: ErrorCode,
@@ -70,9 +73,10 @@ export function cacheErrorWithoutStack(
   options: CacheErrorOptions = {},
 ): CacheError {
   const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = 0;
+  // Unlike an assignment, this does not throw if the application has frozen `Error`.
+  Reflect.set(Error, "stackTraceLimit", 0);
   const error = new CacheError(code, message, options);
-  Error.stackTraceLimit = stackTraceLimit;
+  Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
   return error;
 }
 

@@ -108,7 +108,7 @@ describe("Loader", () => {
         if (answer instanceof CacheError) throw answer;
         return answer;
       },
-      release: (request) => calls.push(request),
+      release: async (request) => void calls.push(request),
       copyOf: ({ found, value }) => (found ? () => value[0] : undefined),
       encode({ value, ttlMs, emptyMs, isStorable }) {
         const bytes = new Uint8Array([Number(value)]);

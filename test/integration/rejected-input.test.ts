@@ -35,6 +35,7 @@ test.each([
   [{ near: { staleFor: 0 } }, "near.staleFor"],
   [{ ttl: "soon" }, "ttl"],
   [{ tls: "yes" }, "tls"],
+  [{ waitUntil: true }, "waitUntil"],
 ])("connect rejects %j and names the option %s", async (options, option) => {
   await expect(connect(node.url, options as never)).rejects.toMatchObject({
     code: "ERR_INVALID_OPTION",
@@ -52,6 +53,7 @@ test.each<[string, string, () => unknown]>([
   ["set", "pinned", () => cache.set("k", 1, { pinned: "yes" as never })],
   ["set", "tags[1]", () => cache.set("k", 1, { tags: ["a", ""] })],
   ["set", "tags", () => cache.set("k", 1, { tags: names(1_000) })],
+  ["getOrSet", "waitUntil", () => cache.getOrSet("k", () => 1, { waitUntil: 1 as never })],
   ["getOrSet", "onError", () => cache.getOrSet("k", () => 1, { onError: 1 as never })],
 ])("%s rejects a wrong %s with ERR_INVALID_ARGUMENT", async (_, argument, call) => {
   await expect(async () => call()).rejects.toMatchObject({

@@ -16,7 +16,7 @@ export interface Caller {
   readonly grants: Grants | undefined;
 }
 
-/** @throws {CacheError} ERR_FORBIDDEN naming the first key that the user has no grant for */
+/** @throws {CacheError} ERR_FORBIDDEN whose `details.key` is the first key that the user has no grant for */
 export function checkMany(
   { user, grants }: Caller,
   commandClass: CommandClass,
@@ -25,7 +25,7 @@ export function checkMany(
   if (grants === undefined) return;
   const denied = keys.find((key) => !mayUseKey(grants, commandClass, key));
   if (denied === undefined) return;
-  const message = `User ${user} may not ${commandClass} ${JSON.stringify(denied)}: nothing was done`;
+  const message = `User ${user} may not ${commandClass} one of the keys: nothing was done`;
   throw new CacheError("ERR_FORBIDDEN", message, { details: { key: denied }, applied: "no" });
 }
 

@@ -168,7 +168,7 @@ export const OPTION_NAMES = {
   delete: [...WRITE_NAMES, "ifVersion"],
   increment: [...WRITE_NAMES, "ttl", "pinned", "withExpiry"],
   setMany: [...WRITE_NAMES, ...KEEP_NAMES],
-  getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near", "onError"],
+  getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near", "onError", "waitUntil"],
   view: [...KEEP_NAMES, "near"],
   keys: [...CALL_NAMES, "prefix"],
   subscribe: [...CALL_NAMES, "onGap"],
@@ -188,13 +188,14 @@ export function checkKey(key: unknown): asserts key is string {
   if (!hasUtf8LengthWithin(key, KEY_BYTES_MAX)) {
     throw invalidArgument("key", `at most ${KEY_BYTES_MAX} bytes in UTF-8`, Buffer.byteLength(key));
   }
-  if (!isWellFormed(key)) throw invalidArgument("key", "valid Unicode, without half a surrogate pair", key);
-  if (isReservedKey(key)) throw invalidArgument("key", NOT_RESERVED, key);
+  if (!isWellFormed(key)) throw invalidKey("valid Unicode, without half a surrogate pair");
+  if (isReservedKey(key)) throw invalidKey(NOT_RESERVED);
 }
 
 /** Returns the keys as an array. @throws {CacheError} ERR_INVALID_ARGUMENT naming a bad key's index */
 export function checkKeys(keys: unknown): readonly string[] {
-  if (typeof keys === "string" || !isIterable(keys)) throw invalidArgument("keys", "an array of keys", keys);
+  if (typeof keys === "string") throw invalidKey("an array of keys, not one string", "keys");
+  if (!isIterable(keys)) throw invalidArgument("keys", "an array of keys", keys);
   return mapItems("keys", [...keys], (key) => {
     checkKey(key);
     return key;
@@ -342,6 +343,12 @@ export function invalidArgument(argument: string, expected: string, received: un
     `Argument ${argument} must be ${expected}, received ${show(received)}`,
     { details: { argument }, applied: "no" },
   );
+}
+
+/** As {@link invalidArgument}, without what was received: a key may be a secret, such as a session ID. */
+export function invalidKey(expected: string, argument = "key"): CacheError {
+  const options = { details: { argument }, applied: "no" } as const;
+  return new CacheError("ERR_INVALID_ARGUMENT", `Argument ${argument} must be ${expected}`, options);
 }
 
 function unknownOption(name: string, names: readonly string[]): CacheError {

@@ -10,7 +10,7 @@ import { sleep } from "../../io/time/real-timers.ts";
 import { readMany } from "../bulk/bulk-operations.ts";
 import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
 import type { ClientDriver } from "../client-driver.ts";
-import type { LoadContext } from "../load/loader-types.ts";
+import type { LoadContext, LoadedValue, LoadPlan } from "../load/loader-types.ts";
 import { type LoadOptions, resolveLoad } from "../load/options.ts";
 import type { ReadThrough } from "../load/read-through.ts";
 import type { CallReply, GetOptions } from "../state-machine-types.ts";
@@ -29,6 +29,7 @@ import {
 } from "./arguments.ts";
 import type { CallContext } from "./call-context.ts";
 import { traceFailure } from "./diagnostics.ts";
+import { described, fromApplication, rejecter } from "./failed-calls.ts";
 
 const NOT_FOUND: GetReply = Object.freeze({
   kind: "got",
@@ -39,6 +40,8 @@ const NOT_FOUND: GetReply = Object.freeze({
   version: 0,
   expiresAt: 0,
 });
+
+type Load<T> = (context: LoadContext<T>) => T | Promise<T>;
 
 /** A value with its metadata. */
 export interface CacheEntry<T = unknown> {
@@ -79,55 +82,80 @@ export class CacheReads {
       if (near !== undefined) return near as Promise<T>;
     }
     // Not an async function: that would cost a second promise and two microtasks per call.
-    return new Promise<T | undefined>((resolve, reject) => {
+    return new Promise<T | undefined>((resolve) => {
+      const reject = rejecter(resolve, this.#context.callOf("get", key, options));
       const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#readThrough);
-      this.#startRead(key, "value", options, waiter, reject);
+      try {
+        this.#startRead(key, "value", options, waiter, reject);
+      } catch (error) {
+        reject(error);
+      }
     });
   }
 
   async getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
-    const reply = await this.read(key, "entry", options);
-    if (!reply.found) return undefined;
-    const value = this.#readThrough.decode(reply.format, reply.value) as T;
-    const expiresAt = freshUntil(reply);
-    const tags = tagsIn(reply);
-    return {
-      value,
-      version: reply.version,
-      ...(expiresAt > 0 ? { expiresAt } : {}),
-      ...(tags.length > 0 ? { tags } : {}),
-      ...(isPinned(reply) ? { pinned: true } : {}),
-    };
+    try {
+      const reply = await this.read(key, "entry", options);
+      return reply.found
+        ? entryOf(reply, this.#readThrough.decode(reply.format, reply.value) as T)
+        : undefined;
+    } catch (error) {
+      throw described(error, this.#context.callOf("getEntry", key, options));
+    }
   }
 
   async has(key: string, options?: ReadOptions): Promise<boolean> {
-    const reply = await this.read(key, "exists", options);
-    return reply.found;
+    try {
+      return (await this.read(key, "exists", options)).found;
+    } catch (error) {
+      throw described(error, this.#context.callOf("has", key, options));
+    }
   }
 
-  async getOrSet<T>(
-    key: string,
-    load: (context: LoadContext<T>) => T | Promise<T>,
-    options?: LoadOptions | Ttl,
-  ): Promise<T> {
-    const name = this.#context.fullKey(key);
-    if (typeof load !== "function") throw invalidArgument("load", "a function that returns the value", load);
-    const given = checkTtlOptions<LoadOptions>(options, OPTION_NAMES.getOrSet);
-    const plan = resolveLoad(given, this.#context.keep);
-    if (this.#driver.isClosed) await this.#context.rejectClosed();
-    const run = async (context: LoadContext<unknown>) =>
-      plan.complete(await load({ ...context, key } as LoadContext<T>));
-    const { loadTimeoutMs } = plan;
+  async getOrSet<T>(key: string, load: Load<T>, options?: LoadOptions | Ttl): Promise<T> {
+    try {
+      const name = this.#context.fullKey(key);
+      if (typeof load !== "function")
+        throw invalidArgument("load", "a function that returns the value", load);
+      const given = checkTtlOptions<LoadOptions>(options, OPTION_NAMES.getOrSet);
+      const plan = this.#planOf({ key, name }, load, given);
+      if (this.#driver.isClosed) await this.#context.rejectClosed();
+      const limits = {
+        signal: given.signal,
+        get: this.#entryGet,
+        isNear: this.#isNear(this.#plainGet, given),
+      };
+      return (await this.#readThrough.get(plan, limits)) as T;
+    } catch (error) {
+      throw described(error, this.#context.callOf("getOrSet", key, options));
+    }
+  }
+
+  /** @param name The key with the view's prefix. */
+  #planOf<T>({ key, name }: Record<"key" | "name", string>, load: Load<T>, given: LoadOptions): LoadPlan {
+    const { loadTimeoutMs, complete } = resolveLoad(given, this.#context.keep);
+    const run = async (context: LoadContext<unknown>): Promise<LoadedValue> => {
+      let result: T;
+      try {
+        result = await load({ ...context, key } as LoadContext<T>);
+      } catch (error) {
+        throw error === context.signal.reason ? error : fromApplication(error);
+      }
+      return complete(result);
+    };
     const onError = (error: unknown): void => {
       traceFailure({ operation: "refresh", key: name }, error);
       // Ignore errors of the `onError` handler itself: there is no caller to report them to.
       new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
     };
+    const { waitUntil: extend = this.#driver.options.waitUntil } = given;
+    // A platform's function can throw, as outside a request. The call and its store still go on.
+    const waitUntil =
+      extend &&
+      ((work: Promise<void>): void => void new Promise((resolve) => resolve(extend(work))).catch(onError));
     const timeoutMs = this.#context.timeoutOf(given);
     const onHit = (load as TracedLoader)[ON_HIT];
-    const asked = { key: name, timeoutMs, loadTimeoutMs, load: run, onError, onHit };
-    const limits = { signal: given.signal, get: this.#entryGet, isNear: this.#isNear(this.#plainGet, given) };
-    return (await this.#readThrough.get(asked, limits)) as T;
+    return { key: name, timeoutMs, loadTimeoutMs, load: run, onError, onHit, waitUntil };
   }
 
   async getMany<T = unknown>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
@@ -150,21 +178,26 @@ export class CacheReads {
     return replies.map((reply) => decodedValue(reply, this.#readThrough.decode) as T | undefined);
   }
 
-  async *keys(options?: KeysOptions): AsyncGenerator<string, void, undefined> {
-    const given = checkOptions<KeysOptions>(options, OPTION_NAMES.keys);
-    const prefix = this.#context.prefix + checkPrefix(given.prefix);
-    const { signal } = given;
-    signal?.throwIfAborted();
-    if (this.#driver.isClosed) await this.#context.rejectClosed();
-    const timeoutMs = this.#context.timeoutOf(given);
-    for (const part of listablePrefixes(this.#context.caller(), prefix)) {
-      for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
-        for (const key of page) {
-          if (isReservedKey(key)) continue;
-          yield key.slice(this.#context.prefix.length);
-          signal?.throwIfAborted();
+  /** @param operation The call that lists the keys, for its error. */
+  async *keys(options?: KeysOptions, operation = "keys"): AsyncGenerator<string, void, undefined> {
+    try {
+      const given = checkOptions<KeysOptions>(options, OPTION_NAMES.keys);
+      const prefix = this.#context.prefix + checkPrefix(given.prefix);
+      const { signal } = given;
+      signal?.throwIfAborted();
+      if (this.#driver.isClosed) await this.#context.rejectClosed();
+      const timeoutMs = this.#context.timeoutOf(given);
+      for (const part of listablePrefixes(this.#context.caller(), prefix)) {
+        for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
+          for (const key of page) {
+            if (isReservedKey(key)) continue;
+            yield key.slice(this.#context.prefix.length);
+            signal?.throwIfAborted();
+          }
         }
       }
+    } catch (error) {
+      throw described(error, { operation, options });
     }
   }
 
@@ -175,7 +208,7 @@ export class CacheReads {
     const limits = { ...this.#context.limits(given), isSubCall: true };
     let size = 0;
     if (this.#context.prefix !== "") {
-      for await (const _ of this.keys(given)) size++;
+      for await (const _ of this.keys(given, "size")) size++;
       return size;
     }
     await sweepSlots(this.#driver, limits, async (route) => {
@@ -245,7 +278,7 @@ export class CacheReads {
       this.#readThrough.stats.read(true);
       return Promise.resolve(value);
     } catch (error) {
-      return Promise.reject(error);
+      return new Promise((resolve) => rejecter(resolve, this.#context.callOf("get", key, undefined))(error));
     }
   }
 
@@ -264,6 +297,18 @@ export class CacheReads {
       () => ended.abort(),
     );
   }
+}
+
+function entryOf<T>(reply: GetReply, value: T): CacheEntry<T> {
+  const expiresAt = freshUntil(reply);
+  const tags = tagsIn(reply);
+  return {
+    value,
+    version: reply.version,
+    ...(expiresAt > 0 ? { expiresAt } : {}),
+    ...(tags.length > 0 ? { tags } : {}),
+    ...(isPinned(reply) ? { pinned: true } : {}),
+  };
 }
 
 const decoder = new TextDecoder();

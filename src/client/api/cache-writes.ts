@@ -36,6 +36,7 @@ import {
   type WriteOptions,
 } from "./arguments.ts";
 import type { CallContext } from "./call-context.ts";
+import { rejecter } from "./failed-calls.ts";
 import { invalidate } from "./invalidate.ts";
 import type { PerKeyWaitQueues } from "./per-key-wait-queues.ts";
 import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-modify-write.ts";
@@ -73,21 +74,26 @@ export class CacheWrites {
   }
 
   set(key: string, value: unknown, options?: SetOptions | Ttl): Promise<boolean> {
-    return new Promise<boolean>((resolve, reject) => {
-      const name = this.#context.fullKey(key);
-      const given =
-        options === undefined ? NO_OPTIONS : checkTtlOptions<SetOptions>(options, OPTION_NAMES.set);
-      const change = this.#setChange(value, given);
-      if (given.keepTtl === true && change.condition !== "absent") {
-        const keep = resolveKeep(given, this.#context.keep);
-        resolve(setKeepingTtl({ change, given, keep }, this.#readThenWrite(name, given)));
-      } else if (given.signal === undefined) {
+    return new Promise<boolean>((resolve) => {
+      const reject = rejecter(resolve, this.#context.callOf("set", key, options));
+      try {
+        const name = this.#context.fullKey(key);
+        const given =
+          options === undefined ? NO_OPTIONS : checkTtlOptions<SetOptions>(options, OPTION_NAMES.set);
+        const change = this.#setChange(value, given);
         // The outcome of a set is always a boolean.
-        const waiter = new OutcomeWaiter(resolve as (outcome: Outcome) => void, reject);
-        const request = this.#writeRequest(name, change, given);
-        this.#driver.startWithin(request, this.#context.timeoutOf(given), waiter);
-      } else {
-        resolve(this.write(name, change, given) as Promise<boolean>);
+        const done = resolve as (outcome: Outcome) => void;
+        if (given.keepTtl === true && change.condition !== "absent") {
+          const keep = resolveKeep(given, this.#context.keep);
+          setKeepingTtl({ change, given, keep }, this.#readThenWrite(name, given)).then(done, reject);
+        } else if (given.signal === undefined) {
+          const request = this.#writeRequest(name, change, given);
+          this.#driver.startWithin(request, this.#context.timeoutOf(given), new OutcomeWaiter(done, reject));
+        } else {
+          this.write(name, change, given).then(done, reject);
+        }
+      } catch (error) {
+        reject(error);
       }
     });
   }
@@ -114,34 +120,47 @@ export class CacheWrites {
   }
 
   increment(key: string, by: number, options?: IncrementOptions | Ttl): Promise<number | Counter> {
-    return new Promise((resolve, reject) => {
-      const name = this.#context.fullKey(key);
-      const amount = checkIncrement(by);
-      const given = checkTtlOptions<IncrementOptions & { withExpiry?: unknown }>(
-        options,
-        OPTION_NAMES.increment,
-      );
-      const change = this.#incrementChange(amount, given, given.withExpiry === true);
-      const done = (reply: CallReply): void =>
-        resolve(change.wantsExpiry ? this.#counterOf(name, reply, given) : Number(outcomeIn(reply)));
-      const orUntagged = (error: unknown): void => {
-        const { terms, ...untagged } = change;
-        // During a rolling upgrade the cluster cannot tag counters: retry without the tags.
-        const isUnsupported = error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
-        if (terms !== undefined && isUnsupported) this.#send(name, untagged, given).then(done, reject);
-        else reject(error);
-      };
-      if (given.signal !== undefined) {
-        this.#send(name, change, given).then(done, orUntagged);
-        return;
+    return new Promise((resolve) => {
+      const reject = rejecter(resolve, this.#context.callOf("increment", key, options));
+      try {
+        this.#startIncrement(key, by, options, { resolve, reject });
+      } catch (error) {
+        reject(error);
       }
-      const request = this.#writeRequest(name, change, given);
-      this.#driver.batchIncrement(
-        request,
-        this.#context.timeoutOf(given),
-        new SingleWaiter(done, orUntagged),
-      );
     });
+  }
+
+  #startIncrement(
+    key: string,
+    by: number,
+    options: unknown,
+    { resolve, reject }: { resolve(result: number | Counter): void; reject(error: unknown): void },
+  ): void {
+    const name = this.#context.fullKey(key);
+    const amount = checkIncrement(by);
+    const given = checkTtlOptions<IncrementOptions & { withExpiry?: unknown }>(
+      options,
+      OPTION_NAMES.increment,
+    );
+    const change = this.#incrementChange(amount, given, given.withExpiry === true);
+    const done = (reply: CallReply): void => {
+      const result = change.wantsExpiry ? this.#counterOf(name, reply, given) : Number(outcomeIn(reply));
+      if (result instanceof Promise) result.then(resolve, reject);
+      else resolve(result);
+    };
+    const orUntagged = (error: unknown): void => {
+      const { terms, ...untagged } = change;
+      // During a rolling upgrade the cluster cannot tag counters: retry without the tags.
+      const isUnsupported = error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
+      if (terms !== undefined && isUnsupported) this.#send(name, untagged, given).then(done, reject);
+      else reject(error);
+    };
+    if (given.signal !== undefined) {
+      this.#send(name, change, given).then(done, orUntagged);
+      return;
+    }
+    const request = this.#writeRequest(name, change, given);
+    this.#driver.batchIncrement(request, this.#context.timeoutOf(given), new SingleWaiter(done, orUntagged));
   }
 
   /** Takes the expiry from the increment's reply, or else reads it: nodes up to 0.4.0 do not return it. */
@@ -218,6 +237,7 @@ export class CacheWrites {
       this.#driver.call(request, { ...this.#context.limits(given), isSubCall: true });
     const ports: RunPorts = {
       nameOf: (key) => this.#context.fullKey(key),
+      callOf: (key) => this.#context.callOf("transaction", key, undefined),
       read: (key) => call({ kind: "get", key, ...read }) as Promise<GetReply>,
       decode: this.#readThrough.decode,
       setChange: (value, keep) => this.#unconditional(value, resolveKeep(keep, this.#context.keep)),
@@ -232,7 +252,8 @@ export class CacheWrites {
   }
 
   async write(key: string, change: Change, given: WriteOptions): Promise<Outcome> {
-    return outcomeIn(await this.#send(key, change, given));
+    const request = this.#writeRequest(key, change, given);
+    return outcomeIn(await this.#driver.call(request, this.#context.limits(given)));
   }
 
   async #send(key: string, change: Change, given: WriteOptions): Promise<CallReply> {

@@ -11,6 +11,7 @@ import type { KeepPlan } from "../load/options.ts";
 import type { NearGetOptions } from "../near/near-cache.ts";
 import type { Caller } from "./acl-checks.ts";
 import { type CallOptions, checkKey, checkKeys, type ReadOptions } from "./arguments.ts";
+import type { FailedCall } from "./failed-calls.ts";
 
 export class CallContext {
   readonly driver: ClientDriver;
@@ -37,6 +38,11 @@ export class CallContext {
     const name = this.prefix + key;
     checkKey(name);
     return name;
+  }
+
+  /** Describes a call on one key for its error. The key may be invalid. */
+  callOf(operation: string, key: unknown, options: unknown): FailedCall {
+    return { operation, key: typeof key === "string" ? this.prefix + key : undefined, options };
   }
 
   fullKeys(keys: unknown): readonly string[] {

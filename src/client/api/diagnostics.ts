@@ -1,7 +1,9 @@
 // Tracing: publishes the start and the result or error of each call on Node's diagnostics channels, for
-// instrumentation tools. Without subscribers, a call costs one extra check.
+// instrumentation tools. Without subscribers, a call costs one extra check. The same wrappers complete a
+// call's error (`failed-calls.ts`).
 
 import { tracingChannel } from "node:diagnostics_channel";
+import { described } from "./failed-calls.ts";
 
 /** Describes one call to subscribers of the tracing channel. Node.js adds `result` or `error` to it. */
 export interface CallEvent {
@@ -13,6 +15,9 @@ export interface CallEvent {
 
 /** Publishes on `tracing:ringhold:call:start`, `end`, `asyncStart`, `asyncEnd` and `error`. */
 const channel = tracingChannel<unknown, CallEvent>("ringhold:call");
+
+/** These frequent calls complete their errors themselves, which saves a promise when they succeed. */
+const SELF_DESCRIBING: readonly string[] = ["get", "getEntry", "getOrSet", "has", "set", "increment"];
 
 type Method = (this: object, ...args: unknown[]) => Promise<unknown>;
 
@@ -27,12 +32,19 @@ export function traceCalls<Client extends object>(
 ): void {
   for (const method of methods) {
     const operation = prefix + method;
-    const plain = prototype[method] as Method;
+    const own = prototype[method] as Method;
+    const describing = function (this: object, ...args: unknown[]): Promise<unknown> {
+      return own.apply(this, args).catch((error: unknown) => {
+        const key = operation === "invalidateTags" ? undefined : keyOf(this as Client, args[0]);
+        throw described(error, { operation, key, options: args.findLast((one) => one !== undefined) });
+      });
+    };
+    const plain = SELF_DESCRIBING.includes(operation) ? own : describing;
     const traced = function (this: Client, ...args: unknown[]): Promise<unknown> {
       if (!channel.hasSubscribers) return plain.apply(this, args);
       return channel.tracePromise(plain, { operation, key: keyOf(this, args[0]) }, this, ...args);
     };
-    Object.defineProperties(traced, { name: { value: method }, length: { value: plain.length } });
+    Object.defineProperties(traced, { name: { value: method }, length: { value: own.length } });
     (prototype as Record<string, unknown>)[method] = traced;
   }
 }

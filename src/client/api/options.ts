@@ -15,7 +15,7 @@ import type { TlsOptions } from "../../io/links/link.ts";
 import { SECRETS_MAX, type SecretList } from "../../io/security/auth-proofs.ts";
 import { isPem } from "../../io/security/pem.ts";
 import { requireChannelBinding } from "../../io/security/tls-channel-binding.ts";
-import { type KeepPlan, NO_KEEP, resolveKeep } from "../load/options.ts";
+import { type KeepPlan, NO_KEEP, resolveKeep, type WaitUntil } from "../load/options.ts";
 import type { NearOptions } from "../near/near-cache.ts";
 import { READ_FROM, type ReadFrom } from "../state-machine-types.ts";
 import { decodeWithBuffers } from "../values/decode-as-buffers.ts";
@@ -98,6 +98,12 @@ export interface CacheOptions extends KeepOptions {
    * @default false
    */
   readonly near?: boolean | { readonly memory?: number | string; readonly staleFor?: Ttl } | undefined;
+  /**
+   * For platforms that freeze a function after its response. Called during a `getOrSet` with a promise for
+   * each store or refresh that may outlive the call. An error that it throws goes to the call's `onError`.
+   * @default none
+   */
+  readonly waitUntil?: WaitUntil | undefined;
 }
 
 /** A secret, a list of secrets (nodes must accept one of them), or a function that returns either. */
@@ -136,6 +142,7 @@ export interface ResolvedClientOptions {
   /** The default storage options of writes: `ttl`, `staleFor`, `tags` and `pinned`. */
   readonly keep: KeepPlan;
   readonly near: NearOptions | undefined;
+  readonly waitUntil: WaitUntil | undefined;
 }
 
 /** A node in the client's process. */
@@ -170,6 +177,7 @@ const OPTION_NAMES = Object.keys({
   tags: 0,
   pinned: 0,
   near: 0,
+  waitUntil: 0,
 } satisfies Record<keyof ConnectTarget, 0>);
 
 /**
@@ -216,6 +224,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     useRecords: boolean("records", given.records ?? false),
     keep: resolveDefaults(given),
     near: resolveNear(given.near),
+    waitUntil: resolveWaitUntil(given.waitUntil),
   });
 }
 
@@ -236,6 +245,11 @@ function resolveNear(value: unknown): NearOptions | undefined {
   if (typeof staleMs !== "number" || !(staleMs > 0) || staleMs === Number.POSITIVE_INFINITY)
     throw invalidOption("near.staleFor", "milliseconds above 0, or a string such as 500ms", staleFor);
   return { bytesMax: Number(bytesMax), staleMs };
+}
+
+function resolveWaitUntil(value: unknown): WaitUntil | undefined {
+  if (value === undefined || typeof value === "function") return value as WaitUntil | undefined;
+  throw invalidOption("waitUntil", "a function", value);
 }
 
 /** Validates the client's default `ttl`, `staleFor`, `tags` and `pinned`. Throws ERR_INVALID_OPTION. */

@@ -43,7 +43,8 @@ export class BackgroundRefresh {
 
   #recheck(plan: LoadPlan): void {
     const { key } = plan;
-    if (this.#rechecked.has(key)) return;
+    // A process that is frozen after its calls could take the load lease without anything waiting for it.
+    if (this.#rechecked.has(key) || plan.waitUntil !== undefined) return;
     this.#rechecked.add(key);
     this.#ports.later(RECHECK_MS, () => {
       this.#rechecked.delete(key);
@@ -61,7 +62,7 @@ export class BackgroundRefresh {
         if (claimed instanceof CacheError || claimed.status !== "yours") return;
         // Refresh only a value that still exists. If it has disappeared, the next `getOrSet` will load it.
         if (claimed.found) await this.#renew(plan, claimed);
-        else this.#runner.release(claimed, 0);
+        else await this.#runner.release(claimed, 0);
       } finally {
         this.#started.delete(key);
       }
@@ -69,10 +70,11 @@ export class BackgroundRefresh {
   }
 
   #inBackground(plan: LoadPlan, work: () => Promise<void>): void {
-    this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
+    const done = this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
+    plan.waitUntil?.(done);
   }
 
-  /** Reloads the value; resolves to true on success. Gives up the load lease after `waitLimitOf(plan)`. */
+  /** Reloads and stores the value; resolves to whether it was loaded. Gives up after `waitLimitOf(plan)`. */
   #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
     const abort = new AbortController();
     this.#running.add(abort);
@@ -82,11 +84,12 @@ export class BackgroundRefresh {
         load.abandon();
         resolve(false);
       });
-      const failed = (error: unknown): void => {
+      const failed = (error: unknown): boolean => {
         plan.onError(error);
-        resolve(false);
+        return false;
       };
-      load.result.then(() => resolve(true), failed).finally(cancel);
+      const isLoaded = load.result.then(() => true, failed).finally(cancel);
+      void load.finished().then(() => resolve(isLoaded));
     });
     return renewal.finally(() => this.#running.delete(abort));
   }

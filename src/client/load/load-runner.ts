@@ -19,6 +19,8 @@ export interface ClaimedLoad {
   readonly result: Promise<{ readonly copy: Copy; readonly isStored: Promise<boolean> }>;
   /** Gives up the load lease, so that another client can load the key too. This load keeps running. */
   abandon(): void;
+  /** Resolves when the load has ended, its value is stored and its lease is given up. Never rejects. */
+  finished(): Promise<void>;
 }
 
 export class LoadRunner {
@@ -40,16 +42,17 @@ export class LoadRunner {
     const loaded = await this.#load(plan, abort, undefined);
     const { copy, storable } = this.#ports.encode(loaded, { loadMs: 0, since: 0 });
     const change = (form: Storable) => ({ type: "set", ...form, condition: "none", ifVersion: 0 }) as const;
-    if (storable !== undefined) void this.#ports.inFlight.track(this.#store(plan.key, storable, change));
+    if (storable === undefined) return copy;
+    const stored = this.#ports.inFlight.track(this.#store(plan.key, storable, change));
+    plan.waitUntil?.(stored.then(() => undefined));
     return copy;
   }
 
   claimed(plan: LoadPlan, abort: AbortController, claimed: Claimed): ClaimedLoad {
-    let isReleased = false;
+    let released: Promise<void> | undefined;
     // Give up the right to load the key only once. A second release could hit a later load of the same key.
     const release = (restMs: number): void => {
-      if (!isReleased) this.release(claimed, restMs);
-      isReleased = true;
+      released ??= this.release(claimed, restMs);
     };
     const result = this.#loadAndEncode(plan, abort, claimed).then(
       ({ copy, storable }) => ({
@@ -61,12 +64,19 @@ export class LoadRunner {
         throw error;
       },
     );
-    return { result, abandon: () => release(ABANDONED_REST_MS) };
+    const finished = async (): Promise<void> => {
+      await result.then(
+        ({ isStored }) => isStored,
+        () => false,
+      );
+      await released;
+    };
+    return { result, abandon: () => release(ABANDONED_REST_MS), finished };
   }
 
   /** Gives up the right to load the key. The node then blocks reloads of a stale value for `restMs`. */
-  release({ key, version, address }: Claimed, restMs: number): void {
-    this.#ports.release({ kind: "release", target: address, key, version, restMs });
+  release({ key, version, address }: Claimed, restMs: number): Promise<void> {
+    return this.#ports.release({ kind: "release", target: address, key, version, restMs });
   }
 
   async #loadAndEncode(plan: LoadPlan, abort: AbortController, claimed: Claimed): Promise<Encoded> {
@@ -131,11 +141,10 @@ export class LoadRunner {
     }
   }
 
-  #inTime<T>(loading: Promise<T>, { key, loadTimeoutMs }: LoadPlan, abort: AbortController): Promise<T> {
+  #inTime<T>(loading: Promise<T>, { loadTimeoutMs }: LoadPlan, abort: AbortController): Promise<T> {
     return new Promise((resolve, reject) => {
       const cancel = this.#ports.after(loadTimeoutMs, () => {
-        const message = `Loading ${JSON.stringify(key.slice(0, 100))} took longer than ${loadTimeoutMs} ms`;
-        const error = new CacheError("ERR_TIMEOUT", message);
+        const error = new CacheError("ERR_TIMEOUT", `Loading took longer than ${loadTimeoutMs} ms`);
         reject(error);
         abort.abort(error);
       });

@@ -44,6 +44,8 @@ export interface LoadPlan {
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
+  /** Set if the process may be frozen after the call, unless it waits for this work. Never throws. */
+  readonly waitUntil?: ((work: Promise<void>) => void) | undefined;
   /** Called if the call counts as a hit. */
   readonly onHit?: (() => void) | undefined;
   /** A plain `get`, for when the node refuses `claim`. Set only if the key has not been read yet. */
@@ -68,8 +70,8 @@ export interface Encoded {
 export interface LoaderPorts {
   /** Sends a request. `timeoutMs` defaults to the client's timeout. */
   call(request: CallRequest, timeoutMs?: number): Promise<CallReply>;
-  /** Gives up the right to load a key, even under overload, without waiting for the reply. */
-  release(request: Extract<CallRequest, { kind: "release" }>): void;
+  /** Gives up the right to load a key, even under overload. Never rejects. */
+  release(request: Extract<CallRequest, { kind: "release" }>): Promise<void>;
   /** Whether the node at this address stores a copy of the key. */
   isReplica(address: string, key: string): boolean;
   /** Returns a function that decodes the reply's value; `undefined` if the reply has no value. */

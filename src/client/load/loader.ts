@@ -52,7 +52,7 @@ export class Loader {
    */
   async fetch(given: LoadPlan, signal?: AbortSignal): Promise<unknown> {
     let plan = given;
-    if (this.#runner.stack.includes(plan.key)) throw recursionError(plan.key);
+    if (this.#runner.stack.includes(plan.key)) throw recursionError();
     const sinceMs = this.#ports.nowMs();
     for (;;) {
       signal?.throwIfAborted();
@@ -128,9 +128,11 @@ export class Loader {
 
   async #loadClaimed(flight: SingleFlight, claimed: Claimed): Promise<Copy> {
     const { plan, abort } = flight;
-    if (abort.signal.aborted) this.#runner.release(claimed, ABANDONED_REST_MS);
+    if (abort.signal.aborted) void this.#runner.release(claimed, ABANDONED_REST_MS);
     this.#beginLoad(flight, "claimed load");
     const load = this.#runner.claimed(plan, abort, claimed);
+    // The load itself is included, because it outlives a call that is aborted.
+    plan.waitUntil?.(load.finished());
     // The `load` function may have aborted the signal synchronously, before the listener below is added.
     if (abort.signal.aborted) load.abandon();
     abort.signal.addEventListener("abort", load.abandon, { once: true });
@@ -173,12 +175,12 @@ export class Loader {
   async #hasLostLease(plan: LoadPlan): Promise<boolean> {
     const claimed = await claimOnce(this.#ports, plan, { isEarly: false, waitMs: 0 });
     if (claimed instanceof CacheError) return false;
-    if (claimed.status === "yours") this.#runner.release(claimed, ABANDONED_REST_MS);
+    if (claimed.status === "yours") void this.#runner.release(claimed, ABANDONED_REST_MS);
     return claimed.status !== "taken";
   }
 }
 
-function recursionError(key: string): CacheError {
-  const message = `Deadlock: the loader of ${JSON.stringify(key.slice(0, 100))} requests its own key`;
+function recursionError(): CacheError {
+  const message = "Deadlock: a loader requests its own key";
   return new CacheError("ERR_INVALID_ARGUMENT", message, { details: { argument: "load" } });
 }

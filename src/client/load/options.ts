@@ -37,7 +37,12 @@ export interface LoadOptions extends KeepOptions, CallOptions {
    * @default counted as `loadErrors`, and published on the diagnostics channel
    */
   readonly onError?: ((error: unknown, context: { readonly key: string }) => unknown) | undefined;
+  /** Replaces the client's {@link CacheOptions.waitUntil} for this call. */
+  readonly waitUntil?: WaitUntil | undefined;
 }
+
+/** Keeps a serverless function running until the promise resolves. The promise never rejects. */
+export type WaitUntil = (work: Promise<void>) => unknown;
 
 export interface KeepPlan {
   /** The time to live; 0 for no expiry. */
@@ -81,6 +86,8 @@ export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
   const keep = resolveKeep(given, defaults);
   if (given.onError !== undefined && typeof given.onError !== "function")
     throw invalidArgument("onError", "a function", given.onError);
+  if (given.waitUntil !== undefined && typeof given.waitUntil !== "function")
+    throw invalidArgument("waitUntil", "a function", given.waitUntil);
   const emptyMs = given.emptyFor === undefined ? 0 : checkPeriod("emptyFor", given.emptyFor);
   return {
     loadTimeoutMs: given.loadTimeout === undefined ? 0 : checkDuration("loadTimeout", given.loadTimeout),

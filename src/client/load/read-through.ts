@@ -23,7 +23,7 @@ import type { ClientDriver } from "../client-driver.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { CallReply, GetOptions } from "../state-machine-types.ts";
 import type { Decode } from "../values/value-codec.ts";
-import { SingleWaiter, type Waiter } from "../waiters.ts";
+import { SingleWaiter } from "../waiters.ts";
 import { encodeKept, type Origin } from "./encode-with-metadata.ts";
 import { LoadStats } from "./load-stats.ts";
 import { Loader } from "./loader.ts";
@@ -40,7 +40,7 @@ interface ReadLimits {
 /** The number of entries in the table of recently seen expiry times, which is used to predict misses. */
 const EXPIRY_TABLE_SIZE = 4_096;
 
-const IGNORE_REPLY: Waiter = { neverShed: true, isSubCall: true, settle: () => {} };
+const ignore = (): void => {};
 const SUB_CALL = Object.freeze({ isSubCall: true });
 /** Error codes that mean the cache did not answer within the caller's timeout. */
 const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
@@ -105,7 +105,7 @@ export class ReadThrough {
         if (reply.kind === "claimed" && reply.status === "fresh") this.#recordExpiry(reply.key, reply);
         return reply;
       },
-      release: (request) => void driver.start(request, limits().deadlineMs, IGNORE_REPLY),
+      release: (request) => driver.call(request, limits()).then(ignore, ignore),
       isReplica(address, key) {
         const { view } = driver.core;
         return view.preferenceList(slotOfKey(key)).some((id) => view.member(id)?.address === address);

@@ -127,6 +127,6 @@ export class Lock {
   #end(): void {
     if (this.#ended === undefined || this.#ended.signal.aborted) return;
     const why = this.#call.machine.isLeft ? "was released" : "could not be renewed in time";
-    this.#ended.abort(new CacheError("ERR_LOCKED", `The lock ${this.name} ${why}`));
+    this.#ended.abort(new CacheError("ERR_LOCKED", `The lock ${why}`, { details: { name: this.name } }));
   }
 }

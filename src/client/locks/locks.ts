@@ -79,12 +79,12 @@ export class Locks {
     void ticket.turn.then(() => call.start());
   }
 
-  #refusal({ name, key, signal }: LockPlan, machine: LockMachine): unknown {
+  #refusal({ name, signal }: LockPlan, machine: LockMachine): unknown {
     if (signal?.aborted === true) return signal.reason;
     if (machine.isLeft) return closedError("no");
-    const why = machine.isForeign ? `: the key ${key} holds a value that is not a lock` : "";
+    const why = machine.isForeign ? ": its key holds a value that is not a lock" : "";
     const options = { details: { name }, applied: "no" } as const;
-    return machine.error ?? new CacheError("ERR_LOCKED", `The lock ${name} is already held${why}`, options);
+    return machine.error ?? new CacheError("ERR_LOCKED", `The lock is already held${why}`, options);
   }
 }
 

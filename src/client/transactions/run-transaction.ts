@@ -11,6 +11,7 @@ import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { unlessAborted } from "../../io/time/abort-signals.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/time/real-timers.ts";
+import { fromApplication } from "../api/failed-calls.ts";
 import type { PerKeyWaitQueues, Ticket } from "../api/per-key-wait-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
@@ -97,7 +98,7 @@ async function runOnce<T>(
     return { outcome: { result }, items: await transaction.end() };
   } catch (error) {
     const items = transaction.abandon();
-    if (await isConsistent(ports, items)) throw error;
+    if (await isConsistent(ports, items)) throw fromApplication(error);
     return { outcome: undefined, items };
   }
 }

@@ -13,11 +13,12 @@ import {
   checkIncrement,
   checkTtlOptions,
   type IncrementOptions,
-  invalidArgument,
+  invalidKey,
   type KeepOptions,
   OPTION_NAMES,
   type Ttl,
 } from "../api/arguments.ts";
+import { described, type FailedCall } from "../api/failed-calls.ts";
 import type { Decode } from "../values/value-codec.ts";
 
 export interface TransactionPorts {
@@ -28,6 +29,8 @@ export interface TransactionPorts {
   readonly decode: Decode;
   setChange(value: unknown, options: KeepOptions): Change;
   incrementChange(by: number, options: IncrementOptions): Change;
+  /** Describes a call on a key for its error. */
+  callOf(key: string): FailedCall;
   /** The cluster's wall time. */
   wallMs(): number;
 }
@@ -56,7 +59,7 @@ export class Transaction {
 
   /** Returns the value of a key, or `undefined` when it is absent. */
   get<T = unknown>(key: string): Promise<T | undefined> {
-    return this.#call(async () => {
+    return this.#call(key, async () => {
       const { current } = await this.#read(key);
       return current && (this.#ports.decode(current.format, current.value!) as T);
     });
@@ -64,7 +67,7 @@ export class Transaction {
 
   /** Stores a value like `Cache.set`, but accepts no conditions. `options` may be just a TTL. */
   set(key: string, value: unknown, options?: KeepOptions | Ttl): Promise<void> {
-    return this.#call(async () => {
+    return this.#call(key, async () => {
       const given = checkTtlOptions<KeepOptions>(options, OPTION_NAMES.transactionSet);
       this.#change(this.#use(key), this.#ports.setChange(value, given));
     });
@@ -72,22 +75,23 @@ export class Transaction {
 
   /** Removes a key. Returns whether it existed. */
   delete(key: string): Promise<boolean> {
-    return this.#call(async () => this.#change(await this.#read(key), { type: "delete" }) === true);
+    return this.#call(key, async () => this.#change(await this.#read(key), { type: "delete" }) === true);
   }
 
   /** Adds `by` to the key's number and returns the result. A missing key starts at 0. */
   increment(key: string, by = 1, options?: IncrementOptions | Ttl): Promise<number> {
-    return this.#call(async () => {
+    return this.#call(key, async () => {
       const amount = checkIncrement(by);
       const given = checkTtlOptions<IncrementOptions>(options, OPTION_NAMES.transactionIncrement);
       return Number(this.#change(await this.#read(key), this.#ports.incrementChange(amount, given)));
     });
   }
 
-  async #call<T>(run: () => Promise<T>): Promise<T> {
-    if (this.#isOver)
-      throw new CacheError("ERR_INVALID_ARGUMENT", "The transaction has already ended", { applied: "no" });
-    const running = run();
+  async #call<T>(key: string, run: () => Promise<T>): Promise<T> {
+    if (this.#isOver) throw described(endedError(), this.#ports.callOf(key));
+    const running = run().catch((error: unknown) => {
+      throw described(error, this.#ports.callOf(key));
+    });
     this.#calls.add(running);
     try {
       return await running;
@@ -101,7 +105,7 @@ export class Transaction {
     const known = this.#used.get(name);
     if (known !== undefined) return known;
     if (this.#used.size >= TRANSACTION_KEYS_MAX)
-      throw invalidArgument("key", `within a transaction's limit of ${TRANSACTION_KEYS_MAX} keys`, key);
+      throw invalidKey(`within a transaction's limit of ${TRANSACTION_KEYS_MAX} keys`);
     const used: Used = { reading: undefined, found: undefined, current: undefined, isWritten: false };
     this.#used.set(name, used);
     return used;
@@ -140,6 +144,10 @@ export class Transaction {
     this.#isOver = true;
     return [...this.#used].map(([key, used]) => itemOf(key, used));
   }
+}
+
+function endedError(): CacheError {
+  return new CacheError("ERR_INVALID_ARGUMENT", "The transaction has already ended", { applied: "no" });
 }
 
 const NOTHING = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
