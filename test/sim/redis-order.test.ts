@@ -1,0 +1,215 @@
+// The order of a Redis connection's commands, and what it costs, on virtual time. SEED repeats one run.
+
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { Prng } from "../../src/base/hashing/prng.ts";
+import type { Call } from "../../src/redis/command-call.ts";
+import { type Claim, CommandOrder } from "../../src/redis/order/command-order.ts";
+import { SharedLookups } from "../../src/redis/order/shared-lookups.ts";
+import type { Request } from "../../src/redis/protocol/request.ts";
+import { ScriptCache } from "../../src/redis/scripts/script-cache.ts";
+import { findDisorder, type Recorded, recordHistory } from "../redis-suite/order-history.ts";
+import { send } from "../support/redis-words.ts";
+import { SimulatedConnections } from "./redis-connections.ts";
+
+// Commands yield to the event loop after some milliseconds of work, which would depend on the machine.
+vi.mock("../../src/io/time/clock.ts", () => ({
+  readNow: () => ({ monoMs: 0, wallMs: 0 }),
+  monotonicMs: () => 0,
+  fastMonotonicMs: () => 0,
+}));
+
+const FIRST_SEED = Number(process.env.SEED ?? 1);
+const SEEDS = Number(process.env.SEEDS ?? (process.env.SEED === undefined ? 20 : 1));
+const MUTANT_SEEDS_MAX = 40;
+
+type Mutant = (port: SimulatedConnections) => void;
+type Lanes = Extract<Claim, { kind: "lanes" }>;
+
+const { enter } = CommandOrder.prototype;
+
+function changeLanes(change: (claim: Lanes, call: Call) => Partial<Lanes>): void {
+  vi.spyOn(CommandOrder.prototype, "enter").mockImplementation(function (this: unknown, step, claim) {
+    const { call } = step as { call: Call };
+    return enter.call(this, step, claim.kind === "lanes" ? { ...claim, ...change(claim, call) } : claim);
+  });
+}
+
+/** Each with whether it is judged by the promise of the unordered mode, and the complaint that it must draw. */
+const MUTANTS: readonly [name: string, isUnordered: boolean, Mutant, RegExp][] = [
+  [
+    "reads of one key run concurrently",
+    false,
+    ({ keyspace }) =>
+      vi.spyOn(SharedLookups.prototype, "get").mockImplementation(keyspace.get.bind(keyspace)),
+    /back in time/,
+  ],
+  [
+    "a read joins a lookup that began before it arrived",
+    false,
+    () => vi.spyOn(SharedLookups.prototype, "noteArrival").mockImplementation(() => {}),
+    /missed/,
+  ],
+  [
+    "lookups of two fields need not show one version",
+    false,
+    ({ keyspace }) => {
+      const get = keyspace.get.bind(keyspace);
+      keyspace.get = (key, want, waiter) =>
+        get(key, typeof want === "string" || want.length === 0 ? want : "value", waiter);
+    },
+    /hash went back in time/,
+  ],
+  [
+    "the default mode runs unordered",
+    false,
+    ({ ports }) => Object.assign(ports, { isUnordered: true }),
+    /missed/,
+  ],
+  ["writes share their lane", true, () => changeLanes(() => ({ isShared: true })), /./],
+  [
+    "a key's lane ignores its hash tag",
+    true,
+    () =>
+      changeLanes(({ names }, { spec, request }) => ({
+        names: spec.name === "set" && names[0] !== request.text(1) ? [request.text(1)] : names,
+      })),
+    /\{/,
+  ],
+  [
+    "a read passes an MGET that waits for another key",
+    true,
+    () =>
+      vi.spyOn(CommandOrder.prototype, "enter").mockImplementation(function (this: unknown, step, claim) {
+        const ticket = enter.call(this, step, claim);
+        for (const group of ticket.groups) group.isShared = (claim as Lanes).isShared;
+        return ticket;
+      }),
+    /back in time.*mget/,
+  ],
+  [
+    "every script is taken to stay within KEYS",
+    true,
+    () => vi.spyOn(ScriptCache.prototype, "isConfined").mockReturnValue(true),
+    /ARGV\[2\]/,
+  ],
+  [
+    "PING runs beside other commands",
+    true,
+    ({ ports }) => {
+      const { commandOf } = ports;
+      ports.commandOf = (request: Request) => {
+        const command = commandOf(request)!;
+        return command.spec.name === "ping"
+          ? { ...command, spec: { ...command.spec, hasOneKey: true } }
+          : command;
+      };
+    },
+    /missed/,
+  ],
+];
+
+function simulate(seed: number, isUnordered: boolean, mutant?: Mutant): Promise<readonly Recorded[]> {
+  const chance = new Prng(seed);
+  const port = new SimulatedConnections(chance, { isUnordered, delay: () => 10 * chance.float() ** 4 });
+  port.keyspace.isLocal = (key) => seed % 2 === 0 && /[ac]$/.test(key);
+  mutant?.(port);
+  const connections = [port.connect(), port.connect(), port.connect()];
+  const pause = () => new Promise<void>((resolve) => port.queue.after(4 * chance.float(), resolve));
+  return port.finish(recordHistory(connections, { name: "k", count: 100, chance, pause }));
+}
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+describe.each([
+  ["default", false],
+  ["unordered", true],
+])("In the %s mode", (_, isUnordered) => {
+  test(
+    "connections keep the promised order under any delays",
+    async () => {
+      for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
+        expect(findDisorder(await simulate(seed, isUnordered), isUnordered), `SEED=${seed}`).toBeUndefined();
+    },
+    10_000 * SEEDS,
+  );
+
+  test("a seed repeats its history", async () => {
+    expect(await simulate(1, isUnordered)).toEqual(await simulate(1, isUnordered));
+  });
+
+  test.each([
+    ["GETs of one key", () => [["get", "k"]], { reads: 1, ms: 2 }],
+    ["MGETs with one key in common", (index: number) => [["mget", "k", `k${index}`]], { reads: 21, ms: 2 }],
+    [
+      "GETs and TTLs of one key",
+      (index: number) => [[index % 2 === 0 ? "get" : "ttl", "k"]],
+      { reads: 3, ms: 4 },
+    ],
+  ])("twenty pipelined %s share their lookups", async (_, commandsOf, expected) => {
+    const { port, ms } = await timePipeline(isUnordered, commandsOf);
+
+    expect({ reads: port.keyspace.rounds.reads, ms }).toEqual(expected);
+  });
+});
+
+test.each(MUTANTS)(
+  "findDisorder catches the mutant in which %s",
+  async (_, isUnordered, mutant, complaint) => {
+    let disorder = "";
+    for (let seed = 1; seed <= MUTANT_SEEDS_MAX && !complaint.test(disorder); seed++) {
+      disorder = findDisorder(await simulate(seed, isUnordered, mutant), isUnordered) ?? "";
+      vi.restoreAllMocks();
+    }
+
+    expect(disorder).toMatch(complaint);
+  },
+  120_000,
+);
+
+const COUNT = "local hits = redis.call('incr', KEYS[1]) return { hits, redis.call('pttl', KEYS[1]) }";
+
+test.each([
+  ["scripts", (index: number) => [["eval", COUNT, "1", `k${index}`]], { runs: 20, ms: 3 }],
+  [
+    "transactions",
+    (index: number) => [["multi"], ["incr", `k${index}`], ["pexpire", `k${index}`, "9"], ["exec"]],
+    { runs: 0, ms: 4 },
+  ],
+])(
+  "Twenty %s on different keys run side by side in the unordered mode, in one round each",
+  async (_, commandsOf, { runs, ms }) => {
+    const timed = await timePipeline(true, commandsOf);
+
+    expect(timed.port.keyspace.rounds).toEqual({ reads: 0, writes: 20 });
+    expect(timed.port.scriptRuns).toBe(runs);
+    expect(timed.ms).toBeLessThanOrEqual(ms);
+  },
+);
+
+test.each([
+  ["in the default mode", false, (index: number) => [["incr", `k${index}`]], true],
+  ["in the unordered mode, if it writes one key", true, () => [["incr", "k"]], true],
+  [
+    "in the unordered mode, unless it writes many keys",
+    true,
+    (index: number) => [["incr", `k${index}`]],
+    false,
+  ],
+])(
+  "A connection with a long backlog is reported as held up %s",
+  async (_, isUnordered, commandsOf, isHeldUp) => {
+    const { port } = await timePipeline(isUnordered, commandsOf, 1_200);
+
+    expect(port.heldUpMs).toBe(isHeldUp ? 2_000 : 0);
+  },
+);
+
+/** Sends the commands in one write. Every hop takes a millisecond, so a round takes two. */
+async function timePipeline(isUnordered: boolean, commandsOf: (index: number) => string[][], count = 20) {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered, delay: () => 1 });
+  const commands = Array.from({ length: count }, (_, index) => commandsOf(index)).flat();
+  expect(await port.finish(send(port.connect(), ...commands))).not.toMatch(/^-/m);
+  return { port, ms: port.queue.nowMs };
+}
