@@ -1,10 +1,11 @@
 // How many requests does an Express application with a rate limiter, sessions and cached queries serve?
 //
 // Baseline and ideal: one Valkey server with node-redis, connect-redis and rate-limit-redis. It is compared
-// with three nodes and with a local cache, each with and without a near cache for the queries.
+// with three nodes and with a local cache, each with and without a near cache for the queries, and with the
+// same application at the Redis port of one of three nodes.
 //
-// Run with `npm run bench -- express [--rounds 3] [--warmup 25] [--seconds 3] [--only REGEXP]`. With
-// `--baseline FOLDER`, another build of Ringhold is measured as well. Needs Linux, and the libraries that
+// Run with `npm run bench -- express [--rounds 3] [--warmup 25] [--seconds 3] [--callers 8] [--only REGEXP]`.
+// With `--baseline FOLDER`, another build of Ringhold is measured as well. Needs Linux, and the libraries that
 // `test/adapters/run.sh --install` installs.
 
 import { resolve } from "node:path";
@@ -12,6 +13,7 @@ import { parseArgs } from "node:util";
 import { requireRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { packageFolder } from "../../src/local/package-folder.ts";
 import { median } from "../lib/median.ts";
+import { PORT_MODES } from "../lib/redis-port.ts";
 import {
   type Application,
   measure,
@@ -25,21 +27,20 @@ const { values: flags } = parseArgs({
     rounds: { type: "string", default: "3" },
     warmup: { type: "string", default: "25" },
     seconds: { type: "string", default: "3" },
+    callers: { type: "string", default: "8" },
     only: { type: "string", default: "" },
     baseline: { type: "string" },
   },
 });
 
+const callers = Number(flags.callers);
+
 function setupsOf(build: string, label: string): Setup[] {
-  return (["three nodes", "local cache"] as const)
-    .flatMap((kind) =>
-      [false, true].map((isNear) => ({
-        name: `${label}${kind}${isNear ? ", near" : ""}`,
-        kind,
-        build,
-        isNear,
-      })),
-    )
+  const withSdk = (["three nodes", "local cache"] as const).flatMap((kind) =>
+    [false, true].map((isNear) => ({ name: `${kind}${isNear ? ", near" : ""}`, kind, isNear })),
+  );
+  return [...withSdk, ...PORT_MODES.map((kind) => ({ name: kind, kind }))]
+    .map((setup) => ({ ...setup, name: label + setup.name, build, callers }))
     .filter(({ name }) => new RegExp(flags.only).test(name));
 }
 
@@ -59,7 +60,7 @@ async function compare(name: string, pair: readonly [own: Application, peer: App
   if (failed > 0) throw new Error(`${failed} requests failed with ${name} or its baseline`);
 }
 
-const redis: Setup = { name: requireRedis().title, kind: "redis", build: packageFolder() };
+const redis: Setup = { name: requireRedis().title, kind: "redis", build: packageFolder(), callers };
 const setups: readonly Setup[] = [
   ...setupsOf(packageFolder(), ""),
   ...(flags.baseline === undefined ? [] : setupsOf(resolve(flags.baseline), "baseline, ")),

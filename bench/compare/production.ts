@@ -20,19 +20,21 @@ import {
 } from "../../src/benchmarks/arguments.ts";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { packageFolder } from "../../src/local/package-folder.ts";
+import { PORT_MODES } from "../lib/redis-port.ts";
 import { plannedMicros } from "./production/planned-micros.ts";
 import { describeRun, type Result, report } from "./production/report.ts";
 import { commandOf, PROCESSES, type RunSize, runWorkload } from "./production/run-workload.ts";
 import { CREDIT, WORKLOADS } from "./production/workloads.ts";
 
-const SIDES = ["ringhold", "baseline", "valkey"] as const;
+const SIDES = ["ringhold", "baseline", "valkey", ...PORT_MODES] as const;
 type Side = (typeof SIDES)[number];
 
 const HELP = `Usage: npm run bench -- production [options]
 
   --workloads A,B     any of ${Object.keys(WORKLOADS).join(", ")} (default all)
   --share X           fraction of the published rates, such as 0.5 (default 1)
-  --only A,B          any of ${SIDES.join(", ")} (default all that are available)
+  --only A,B          any of ${SIDES.join(", ")}
+                      (default the first three, if available; a port side uses ioredis)
   --baseline FOLDER   another built checkout of Ringhold, measured with its own client
   --rounds N          runs of each workload on each side (default 1)
   --keys N            different keys (default 20000)
@@ -90,12 +92,11 @@ function readSettings(args: readonly string[]): Settings | undefined {
 }
 
 function readSides(only: string | undefined, hasBaseline: boolean): Side[] {
-  const obstacles: Record<Side, string | undefined> = {
-    ringhold: undefined,
+  const obstacles: Partial<Record<Side, string | undefined>> = {
     baseline: hasBaseline ? undefined : "--baseline is missing",
     valkey: findRedis() === undefined ? NO_REDIS : undefined,
   };
-  if (only === undefined) return SIDES.filter((side) => obstacles[side] === undefined);
+  if (only === undefined) return SIDES.slice(0, 3).filter((side) => obstacles[side] === undefined);
   const sides = parseList("only", only, SIDES);
   const blocked = sides.find((side) => obstacles[side] !== undefined);
   if (blocked !== undefined) throw new Error(`Cannot measure ${blocked}: ${obstacles[blocked]}`);
@@ -107,14 +108,14 @@ function parseList<Item extends string>(name: string, given: string, known: read
 }
 
 async function run({ workloads, share, sides, baseline, rounds, size, isJson }: Settings): Promise<void> {
-  const checkouts = { ringhold: packageFolder(), baseline, valkey: undefined };
   const results: Result[] = [];
   for (const name of workloads) {
     const workload = { ...WORKLOADS[name]!, rate: WORKLOADS[name]!.rate * share };
     for (const side of Array.from({ length: rounds }, () => sides).flat()) {
-      const checkout = checkouts[side];
-      const phases = await runWorkload(workload, size, checkout);
-      const planMicros = checkout === undefined ? undefined : plannedMicros(workload, checkout);
+      const checkout = side === "valkey" ? undefined : side === "baseline" ? baseline : packageFolder();
+      const portMode = PORT_MODES.find((mode) => mode === side);
+      const phases = await runWorkload(workload, size, { checkout, portMode });
+      const planMicros = checkout === undefined || portMode ? undefined : plannedMicros(workload, checkout);
       const result = { workload: name, side, rate: workload.rate, planMicros, phases };
       results.push(result);
       console.error(describeRun(result));

@@ -19,20 +19,29 @@ export type Side = (typeof SIDES)[number];
 export type Runs<Result> = readonly (Result | undefined)[];
 
 /** Measures each side once in every round. A run that throws sets the exit code, and the others go on. */
-export async function alternate<Result>(
+export function alternate<Result>(
   title: string,
   rounds: number,
   measure: (side: Side) => Promise<Result>,
 ): Promise<Record<Side, Runs<Result>>> {
-  const runs: Record<Side, (Result | undefined)[]> = { Ringhold: [], Valkey: [] };
+  return alternateAmong(SIDES, { title, rounds }, measure);
+}
+
+/** Like {@link alternate}, for any list of sides. */
+export async function alternateAmong<Name extends string, Result>(
+  sides: readonly Name[],
+  { title, rounds }: { readonly title: string; readonly rounds: number },
+  measure: (side: Name) => Promise<Result>,
+): Promise<Record<Name, Runs<Result>>> {
+  const runs = {} as Record<Name, Runs<Result>>;
   for (let round = 1; round <= rounds; round++) {
-    for (const side of SIDES) {
+    for (const side of sides) {
       const result = await measure(side).catch((error: unknown) => {
         console.error(error);
         process.exitCode = 1;
         return undefined;
       });
-      runs[side].push(result);
+      runs[side] = [...(runs[side] ?? []), result];
       console.log(`${title}, round ${round}, ${side}: ${JSON.stringify(result, shorten) ?? "aborted"}`);
     }
   }

@@ -13,6 +13,7 @@ import {
 import { findFreePorts } from "../../../src/local/free-port.ts";
 import { packageFolder } from "../../../src/local/package-folder.ts";
 import { backgroundPids } from "../../lib/background-pids.ts";
+import { type PortMode, startBehindPort } from "../../lib/redis-port.ts";
 import type { ServerPlan } from "./server.ts";
 import { Visitors } from "./visitors.ts";
 
@@ -23,7 +24,9 @@ const LOCAL_CACHE = `express-${process.pid}`;
 
 export interface Setup extends Pick<ServerPlan, "build" | "isNear"> {
   readonly name: string;
-  readonly kind: "redis" | "three nodes" | "local cache";
+  readonly kind: "redis" | "three nodes" | "local cache" | PortMode;
+  /** Requests in flight. @default 8 */
+  readonly callers?: number;
 }
 
 export interface Application {
@@ -43,9 +46,9 @@ export function requireLibraries(): void {
 
 async function startServers({ kind, build }: Setup): Promise<Servers | undefined> {
   if (kind === "local cache") return undefined;
-  return kind === "redis"
-    ? startRedisServers(1)
-    : startRingholdNodes(3, [], join(build, "dist/src/cli/main.js"));
+  if (kind === "redis") return startRedisServers(1);
+  const command = join(build, "dist/src/cli/main.js");
+  return kind === "three nodes" ? startRingholdNodes(3, [], command) : startBehindPort(kind, [], command);
 }
 
 /** Starts the application with its servers, warms it up, and stops both after `use`. */
@@ -58,7 +61,11 @@ export async function withApplication(
   const servers = await startServers(setup);
   const port = (await findFreePorts(1))[0]!;
   const address = servers?.addresses.join();
-  const plan: ServerPlan = { ...setup, port, redisAddress: setup.kind === "redis" ? address : undefined };
+  const plan: ServerPlan = {
+    ...setup,
+    port,
+    redisAddress: setup.kind === "three nodes" ? undefined : address,
+  };
   const where = address === undefined ? { RINGHOLD_CLUSTER: LOCAL_CACHE } : { RINGHOLD_URL: address };
   const app = fork(join(import.meta.dirname, "server.js"), [JSON.stringify(plan)], {
     env: { NODE_PATH: LIBRARIES, ...where },
@@ -66,7 +73,7 @@ export async function withApplication(
   const exited = once(app, "exit");
   try {
     await Promise.race([once(app, "message"), exited]);
-    const visitors = new Visitors(port);
+    const visitors = new Visitors(port, setup.callers);
     await visitors.logIn();
     await visitors.browse(warmupSeconds);
     await use({ visitors, pid: app.pid!, serverPids: servers?.pids ?? backgroundPids(LOCAL_CACHE) });

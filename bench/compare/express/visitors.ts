@@ -11,11 +11,13 @@ export class Visitors {
   /** Requests without a response, or with another status than 200. */
   failed = 0;
   readonly #port: number;
+  readonly #callers: number;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #cookies: string[] = [];
   #sent = 0;
 
-  constructor(port: number) {
+  constructor(port: number, callers = CALLERS) {
+    this.#callers = callers;
     this.#port = port;
   }
 
@@ -35,7 +37,7 @@ export class Visitors {
           () => this.failed++,
         );
     };
-    await Promise.all(Array.from({ length: CALLERS }, call));
+    await Promise.all(Array.from({ length: this.#callers }, call));
     return this.#sent - this.failed - before;
   }
 

@@ -9,7 +9,7 @@ export interface Result {
   readonly side: string;
   /** The scheduled calls a second. */
   readonly rate: number;
-  /** The nodes' CPU time per call that `ringhold plan` assumes; `undefined` for Valkey. */
+  /** The nodes' CPU time per call that `ringhold plan` assumes; `undefined` for Redis clients. */
   readonly planMicros: number | undefined;
   readonly phases: Phases;
 }

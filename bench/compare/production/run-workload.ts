@@ -8,7 +8,8 @@ import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu-time.ts";
 import { fillKeys, measurePhases } from "../../../src/benchmarks/load/fleet.ts";
 import type { Measurement } from "../../../src/benchmarks/load/measurement.ts";
 import type { Work } from "../../../src/benchmarks/load/workload.ts";
-import { startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
+import { type Servers, startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
+import { type PortMode, startBehindPort } from "../../lib/redis-port.ts";
 import { startReplicatedRedis } from "../../lib/replicated-redis.ts";
 import { TIMEOUT_MS } from "../../lib/timeout.ts";
 import type { Workload } from "./workloads.ts";
@@ -30,11 +31,19 @@ export interface RunSize {
   readonly killMs?: number;
 }
 
-/** Runs the workload on the nodes and client of a built `checkout`, or on Valkey if there is none. */
+export interface Subject {
+  readonly checkout?: string | undefined;
+  readonly portMode?: PortMode | undefined;
+}
+
+/**
+ * Runs the workload on the nodes and client of a built `checkout`, or on Valkey if there is none. With
+ * `portMode`, the clients are those of Valkey, at a node that is not killed.
+ */
 export async function runWorkload(
   workload: Workload,
   { keys, startMs, phaseMs, killMs = phaseMs }: RunSize,
-  checkout: string | undefined,
+  { checkout, portMode }: Subject,
 ): Promise<Phases> {
   const work: Work = {
     ...workload,
@@ -45,11 +54,9 @@ export async function runWorkload(
     warmupMs: startMs,
     measureMs: phaseMs + killMs,
   };
-  const { addresses, pids, stop } = await (checkout === undefined
-    ? startReplicatedRedis(2)
-    : startRingholdNodes(3, ["--memory", "1gb"], commandOf(checkout)));
+  const { addresses, pids, stop } = await startServers({ checkout, portMode });
   const target: TargetSpec =
-    checkout === undefined
+    checkout === undefined || portMode !== undefined
       ? { client: "ioredis+auto", isStandalone: true, addresses, pids, ttlMs: TTL_MS }
       : { client: "ringhold", checkout, addresses, pids, ttlMs: TTL_MS };
   // The system forgets the CPU time of a process that has ended.
@@ -69,6 +76,14 @@ export async function runWorkload(
   } finally {
     await stop();
   }
+}
+
+function startServers({ checkout, portMode }: Subject): Promise<Servers> {
+  if (checkout === undefined) return startReplicatedRedis(2);
+  const [flags, command] = [["--memory", "1gb"], commandOf(checkout)];
+  return portMode === undefined
+    ? startRingholdNodes(3, flags, command)
+    : startBehindPort(portMode, flags, command);
 }
 
 /** Returns the path of a built checkout's `ringhold` command. */

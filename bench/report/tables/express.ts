@@ -1,4 +1,4 @@
-// The requests of an Express application, with its slowest and its fastest setup of Ringhold.
+// The requests of an Express application, with the SDK's slowest and fastest setup, and at the Redis port.
 
 import { packageFolder } from "../../../src/local/package-folder.ts";
 import {
@@ -8,6 +8,7 @@ import {
   withApplication,
 } from "../../compare/express/application.ts";
 import type { Turn } from "../../lib/call-back-to-back.ts";
+import { PORT_MODES, PORT_TITLES } from "../../lib/redis-port.ts";
 import { type Comparison, costSummary, costTable } from "../cost-table.ts";
 import { alternate, type Method } from "../method.ts";
 import { SUMMARY_LABELS, type Table } from "../table.ts";
@@ -20,6 +21,7 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
   const setups: readonly Setup[] = [
     { name: "three nodes", kind: "three nodes", build },
     { name: "local cache with a near cache", kind: "local cache", build, isNear: true },
+    ...PORT_MODES.map((kind) => ({ name: PORT_TITLES[kind], kind, build })),
   ];
   const comparisons: Comparison[] = [];
   await withApplication({ name: "Valkey", kind: "redis", build }, WARM_UP_SECONDS * scale, async (peer) => {
@@ -34,7 +36,7 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
   });
   return {
     ...costTable("requests with", comparisons),
-    summary: costSummary(SUMMARY_LABELS.express, comparisons),
+    summary: costSummary(SUMMARY_LABELS.express, comparisons.slice(0, -PORT_MODES.length)),
   };
 }
 

@@ -1,4 +1,4 @@
-// The six production workloads, from a cold start and through a kill.
+// The six production workloads, from a cold start and through a kill, with the SDK and at the Redis port.
 
 import { formatCount } from "../../../src/base/text/text-table.ts";
 import { shareOf } from "../../../src/benchmarks/load/mix.ts";
@@ -6,8 +6,9 @@ import { packageFolder } from "../../../src/local/package-folder.ts";
 import { plannedMicros } from "../../compare/production/planned-micros.ts";
 import { PHASES, type Phases, type RunSize, runWorkload } from "../../compare/production/run-workload.ts";
 import { WORKLOADS, type Workload } from "../../compare/production/workloads.ts";
+import { PORT_MODES, PORT_TITLES } from "../../lib/redis-port.ts";
 import { eachRound, figuresOf, spread } from "../figures.ts";
-import { alternate, type Method, type Runs, type Side } from "../method.ts";
+import { alternateAmong, type Method, type Runs } from "../method.ts";
 import { SUMMARY_LABELS, type SummaryRow, type Table } from "../table.ts";
 
 const HEAD = [
@@ -19,6 +20,9 @@ const HEAD = [
   "servers, µs",
   "clients, µs",
 ];
+
+const SIDES = ["Ringhold", ...PORT_MODES, "Valkey"] as const;
+type Side = (typeof SIDES)[number];
 
 interface Result {
   readonly name: string;
@@ -33,10 +37,13 @@ export async function measure({ rounds, scale, share }: Method): Promise<Table> 
   const results: Result[] = [];
   for (const [name, published] of Object.entries(WORKLOADS)) {
     const workload = { ...published, rate: published.rate * share };
-    const runs = await alternate(`workload ${name}`, rounds, (side) =>
-      side === "Ringhold"
-        ? runWorkload(workload, own, packageFolder())
-        : runWorkload(workload, peer, undefined),
+    const runs = await alternateAmong(SIDES, { title: `workload ${name}`, rounds }, (side) =>
+      side === "Valkey"
+        ? runWorkload(workload, peer, {})
+        : runWorkload(workload, own, {
+            checkout: packageFolder(),
+            portMode: side === "Ringhold" ? undefined : side,
+          }),
     );
     const measured = eachRound(runs.Ringhold, ({ steady }) => steady.serverCpuMicros);
     const planned = formatCount(plannedMicros(workload, packageFolder()));
@@ -48,18 +55,15 @@ export async function measure({ rounds, scale, share }: Method): Promise<Table> 
 }
 
 function rowsOf({ name, workload, runs }: Result): string[][] {
-  const cellsOf = (side: Side): string[] => [
-    side,
+  return SIDES.map((side) => [
+    side === "Ringhold" ? `${name}: ${describe(workload)}` : "",
+    side === "Ringhold" || side === "Valkey" ? side : PORT_TITLES[side],
     eachRound(runs[side], failedIn),
     spread(runs[side], ({ steady }) => steady.p99Ms),
-    side === "Ringhold" ? spread(runs[side], ({ kill }) => kill.p99Ms) : "",
+    side === "Valkey" ? "" : spread(runs[side], ({ kill }) => kill.p99Ms),
     spread(runs[side], ({ steady }) => steady.serverCpuMicros),
     spread(runs[side], ({ steady }) => steady.clientCpuMicros),
-  ];
-  return [
-    [`${name}: ${describe(workload)}`, ...cellsOf("Ringhold")],
-    ["", ...cellsOf("Valkey")],
-  ];
+  ]);
 }
 
 function summarize(results: readonly Result[], share: number): SummaryRow {
