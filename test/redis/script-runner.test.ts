@@ -1,6 +1,31 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { SCRIPT_MS_MAX, ScriptRunner } from "../../src/redis/scripts/script-runner.ts";
+import type { ScriptJob } from "../../src/redis/scripts/worker-messages.ts";
+
+const BACKTRACKING = "return string.find(string.rep('a', 50000), string.rep('.-', 20) .. 'b')";
+
+function jobOf(name: string, source: string): Omit<ScriptJob, "id"> {
+  const run = {
+    ...{ entries: new Map(), existing: new Map(), pages: new Map(), receivers: new Map() },
+    ...{ keys: [], args: [], isReadOnly: true, nowMs: 0, valueBytesMax: 1, seed: 1 },
+    ...{ access: undefined, protocol: 2 as const, database: 0, isCluster: false },
+  };
+  return { sha: name.repeat(40), source, run };
+}
+
+test("ScriptRunner stops only the slow script of a batch, and answers those before and behind it", async () => {
+  const runner = new ScriptRunner(() => 0);
+  onTestFinished(() => runner.close());
+  await runner.run(jobOf("a", "return 1"));
+
+  const jobs = [jobOf("a", "return 1"), jobOf("b", BACKTRACKING), jobOf("c", "return 3")];
+  const results = await Promise.all(jobs.map((job) => runner.run(job)));
+
+  expect(
+    results.map((result) => (result.kind === "done" ? Buffer.from(result.reply).toString() : result.kind)),
+  ).toEqual([":1\r\n", "failed", ":3\r\n"]);
+});
 
 test("a script survives a stall of the node that outlasts its time limit", async () => {
   const runner = new ScriptRunner(() => performance.now());
@@ -27,15 +52,7 @@ test("ScriptRunner stops a script for its processor time, not for the time that 
   await runner.run({ sha: "a".repeat(40), source: "return 1", run: undefined });
   readings = 0;
 
-  const result = await runner.run({
-    sha: "b".repeat(40),
-    source: "return string.find(string.rep('a', 50000), string.rep('.-', 20) .. 'b')",
-    run: {
-      ...{ entries: new Map(), existing: new Map(), pages: new Map(), receivers: new Map() },
-      ...{ keys: [], args: [], isReadOnly: true, nowMs: 0, valueBytesMax: 1, seed: 1 },
-      ...{ access: undefined, protocol: 2, database: 0, isCluster: false },
-    },
-  });
+  const result = await runner.run(jobOf("b", BACKTRACKING));
 
   expect(result).toMatchObject({ kind: "failed", text: expect.stringContaining("ran for longer") });
   expect(readings).toBe(21);

@@ -1,6 +1,6 @@
 // The real connections, commands and scripts of a Redis port on virtual time. In place of a cluster, the keys
-// are in one linearizable map. Each operation takes effect and is answered after delays of its own, so any two
-// that run concurrently can overtake each other, which a cluster's FIFO links seldom allow.
+// are in one linearizable map. Each operation takes effect and is answered after delays of its own, so any
+// two that run concurrently can overtake each other, which a cluster's FIFO links seldom allow.
 
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";

@@ -34,7 +34,7 @@ function changeLanes(change: (claim: Lanes, call: Call) => Partial<Lanes>): void
   });
 }
 
-/** Each with whether it is judged by the promise of the unordered mode, and the complaint that it must draw. */
+/** Each with the mode whose promise it breaks, and the complaint that it must draw. */
 const MUTANTS: readonly [name: string, isUnordered: boolean, Mutant, RegExp][] = [
   [
     "reads of one key run concurrently",

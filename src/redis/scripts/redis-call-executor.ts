@@ -23,7 +23,7 @@ import {
 } from "../protocol/command-table.ts";
 import { NOT_AN_INTEGER, replyToError, selectError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
-import { ErrorReply, OK, PONG, partsOf, type Reply, ReplyWriter, timeReply } from "../protocol/reply.ts";
+import { ErrorReply, OK, PONG, partsOf, type Reply, type ReplyWriter, timeReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
 import { keyOfClient, NOT_FOUND } from "../protocol/values.ts";
 import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
@@ -34,6 +34,7 @@ import {
   type Listing,
   listingKey,
   type Missing,
+  PROGRESS,
   type Published,
   receiversKey,
   type ScriptRun,
@@ -70,15 +71,15 @@ export class RedisCallExecutor {
   readonly #dropped = new Set<string>();
   /** The keys of all commands that can see a value. Only a script with many entries records them. */
   readonly #valuesRead: Set<string> | undefined;
-  readonly #size: Int32Array;
+  readonly #progress: Int32Array;
   readonly #missingChannels = new Set<string>();
   readonly #published: Published[] = [];
   /** The selected database. As in Redis, a script's SELECT does not affect its connection. */
   #database: number;
 
-  /** @param size Receives the number of keys or members that the script handles: see `script-runner.ts`. */
-  constructor(run: ScriptRun, size: Int32Array) {
-    this.#size = size;
+  /** @param progress Receives the number of keys or members that the script handles. */
+  constructor(run: ScriptRun, progress: Int32Array) {
+    this.#progress = progress;
     this.#run = run;
     this.#database = run.database;
     const { nowMs, valueBytesMax, entries } = run;
@@ -104,8 +105,7 @@ export class RedisCallExecutor {
     return Object.values(missing).some(({ length }) => length > 0) ? missing : undefined;
   }
 
-  result(value: LuaValue) {
-    const writer = new ReplyWriter();
+  result(value: LuaValue, writer: ReplyWriter) {
     const client = this.#run.protocol;
     writer.write(replyOf(value, { client, script: this.protocol }), client);
     const writes = [...this.#view.writeSet].map(
@@ -137,7 +137,8 @@ export class RedisCallExecutor {
     const reply = this.#reply(spec!, request);
     const keys = this.#run.entries.size + Math.max(this.#missingKeys.size, this.#dropped.size);
     if (keys > SCRIPT_KEYS_MAX) return errorTable(`ERR a script may use at most ${SCRIPT_KEYS_MAX} keys`);
-    Atomics.store(this.#size, 0, Math.max(Atomics.load(this.#size, 0), keys, partsOf(reply).length));
+    const size = Math.max(Atomics.load(this.#progress, PROGRESS.size), keys, partsOf(reply).length);
+    Atomics.store(this.#progress, PROGRESS.size, size);
     return valueOfReply(reply, this.protocol);
   }
 

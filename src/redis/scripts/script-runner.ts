@@ -6,12 +6,15 @@
 // A script has no side effects in the thread (`worker-messages.ts`), so the scripts queued behind a
 // terminated one are simply sent to the next thread.
 //
+// Short scripts travel in batches, both ways. That saves wake-ups of both threads, and the scripts' writes
+// then also reach the other nodes together.
+//
 // The thread starts, and loads Lua, with the first script. A node that runs no scripts pays for neither.
 
 import { Worker } from "node:worker_threads";
-import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
+import { clearTimeout, queueMicrotask, setTimeout } from "../../io/time/real-timers.ts";
 import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_KEYS_MAX } from "./limits.ts";
-import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
+import { PROGRESS, type ScriptJob, type ScriptResult } from "./worker-messages.ts";
 
 /** Processor time for one script. The worker thread is terminated when a script exceeds it. */
 export const SCRIPT_MS_MAX = 1_000;
@@ -25,8 +28,11 @@ const CHARGE_MS_MIN = 2;
 const WAIT_MS_MAX = 2_000;
 /** Timeout for a new thread's first job, which includes loading Lua and the commands. */
 const START_MS_MAX = 10_000;
-/** Limit on the jobs posted to the worker thread at a time. Further jobs wait in the runner's queue. */
-const POSTED_MAX = 16;
+/** The thread gets one batch at a time, which ends with the job that brings it to this size. */
+const BATCH_BYTES_MAX = 256 * 1024;
+/** What a job, and each of its keys and arguments, takes beside its bytes. */
+const JOB_BYTES = 1_024;
+const ITEM_BYTES = 128;
 const TIMED_OUT = `ERR ${KILLED} It ran for longer than ${SCRIPT_MS_MAX} ms.`;
 const BUSY = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 
@@ -50,8 +56,8 @@ export class ScriptRunner {
   #thread: Worker | undefined;
   /** Unfinished jobs in arrival order. The first `#posted` of them have been sent to the worker thread. */
   readonly #jobs: Waiting[] = [];
-  /** Written by the thread: how many keys or members the running script handles. */
-  readonly #size = new Int32Array(new SharedArrayBuffer(4));
+  /** Written by the current thread: see {@link PROGRESS}. */
+  #progress = newProgress();
   #posted = 0;
   #lastId = 0;
   #isUp = false;
@@ -66,11 +72,12 @@ export class ScriptRunner {
   /** Queues a script job and resolves to its result. A script error is a `failed` result, not a rejection. */
   async run(job: Omit<ScriptJob, "id">): Promise<ScriptResult> {
     this.#program ??= (await import("./worker-source.ts")).threadProgram();
-    this.#lastId = (this.#lastId + 1) >>> 0;
+    this.#lastId = (this.#lastId + 1) | 0;
     const numbered = { ...job, id: this.#lastId };
     return new Promise((settle) => {
-      this.#jobs.push({ job: numbered, sinceMs: this.#nowMs(), settle });
-      this.#post();
+      // The scripts that start together join this one's batch first.
+      if (this.#jobs.push({ job: numbered, sinceMs: this.#nowMs(), settle }) === 1)
+        queueMicrotask(() => this.#post());
     });
   }
 
@@ -92,8 +99,11 @@ export class ScriptRunner {
   #post(): void {
     if (this.#jobs.length === 0) return;
     this.#thread ??= this.#start();
-    while (this.#posted < Math.min(POSTED_MAX, this.#jobs.length))
-      this.#thread.postMessage(this.#jobs[this.#posted++]!.job);
+    if (this.#posted === 0) {
+      for (let bytes = 0; bytes < BATCH_BYTES_MAX && this.#posted < this.#jobs.length; )
+        bytes += bytesOf(this.#jobs[this.#posted++]!.job);
+      this.#thread.postMessage(this.#jobs.slice(0, this.#posted).map(({ job }) => job));
+    }
     this.#timer ??= this.#chargeLater(0, undefined);
   }
 
@@ -114,31 +124,45 @@ export class ScriptRunner {
 
   /** The running script's time limit, which grows with its size. */
   #limitMs(): number {
-    const run = this.#jobs[0]?.job.run;
+    const run = this.#jobs[this.#runningIndex()]?.job.run;
     const given = run === undefined ? 0 : Math.max(run.keys.length, run.entries.size + run.existing.size);
-    const extraMs = Math.min(EXTRA_MS_MAX, Math.max(given, Atomics.load(this.#size, 0)));
+    const extraMs = Math.min(EXTRA_MS_MAX, Math.max(given, Atomics.load(this.#progress, PROGRESS.size)));
     return (this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX) + extraMs;
   }
 
+  /** The jobs before the running one have ended, but their results are still in the thread. */
+  #runningIndex(): number {
+    const id = Atomics.load(this.#progress, PROGRESS.jobId);
+    return Math.max(
+      0,
+      this.#jobs.findIndex(({ job }) => job.id === id),
+    );
+  }
+
   #start(): Worker {
-    const thread = new Worker(this.#program!, { eval: true, resourceLimits: LIMITS, workerData: this.#size });
+    this.#progress = newProgress();
+    const thread = new Worker(this.#program!, {
+      eval: true,
+      resourceLimits: LIMITS,
+      workerData: this.#progress,
+    });
     thread.unref();
     this.#isUp = false;
-    thread.on("message", (result: ScriptResult) => this.#take(thread, result));
+    thread.on("message", (results: readonly ScriptResult[]) => this.#take(thread, results));
     thread.on("error", (error) => {
       if (thread === this.#thread) this.#end(messageOf(error));
     });
     return thread;
   }
 
-  #take(thread: Worker, result: ScriptResult): void {
+  #take(thread: Worker, results: readonly ScriptResult[]): void {
     // Ignore results from a terminated thread: its jobs have already failed or moved to a new thread.
     if (thread !== this.#thread) return;
     this.#isUp = true;
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    this.#posted--;
-    this.#jobs.shift()!.settle(result);
+    this.#posted -= results.length;
+    for (const [index, { settle }] of this.#jobs.splice(0, results.length).entries()) settle(results[index]!);
     this.#post();
   }
 
@@ -158,16 +182,29 @@ export class ScriptRunner {
     void this.#thread?.terminate();
     this.#thread = undefined;
     this.#posted = 0;
-    const [first, ...others] = this.#jobs.splice(0);
-    if (first === undefined) return;
+    const [running] = this.#jobs.splice(this.#runningIndex(), 1);
+    if (running === undefined) return;
     const nowMs = this.#nowMs();
-    first.settle({ id: first.job.id, kind: "failed", text });
-    for (const waiting of others) {
+    running.settle({ id: running.job.id, kind: "failed", text });
+    for (const waiting of this.#jobs.splice(0)) {
       if (nowMs - waiting.sinceMs < WAIT_MS_MAX) this.#jobs.push(waiting);
       else waiting.settle({ id: waiting.job.id, kind: "failed", text: BUSY });
     }
     this.#post();
   }
+}
+
+function newProgress(): Int32Array {
+  return new Int32Array(new SharedArrayBuffer(4 * Object.keys(PROGRESS).length));
+}
+
+/** Roughly the memory that a job takes in the thread. One that has listed keys fills a batch. */
+function bytesOf({ source, run }: ScriptJob): number {
+  let bytes = JOB_BYTES + source.length;
+  if (run === undefined) return bytes;
+  for (const texts of [run.keys, run.args]) for (const { length } of texts) bytes += ITEM_BYTES + length;
+  for (const { value } of run.entries.values()) bytes += ITEM_BYTES + value.length;
+  return bytes + ITEM_BYTES * run.existing.size + BATCH_BYTES_MAX * run.pages.size;
 }
 
 function processCpuMs(): number {

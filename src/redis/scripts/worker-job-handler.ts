@@ -1,6 +1,7 @@
 // The worker thread's side of scripting: one Lua VM for all scripts, and the host functions that they call.
 
 import { createHash } from "node:crypto";
+import { ReplyWriter } from "../protocol/reply.ts";
 import { REDIS_VERSION } from "../protocol/version.ts";
 import { BIT } from "./bit-library.ts";
 import { errorTable } from "./conversions.ts";
@@ -16,7 +17,7 @@ import { RedisCallExecutor } from "./redis-call-executor.ts";
 import { BOOT } from "./sandbox.ts";
 import { untilZero } from "./status-and-error-replies.ts";
 import { STRUCT } from "./struct-library.ts";
-import type { Logged, ScriptJob, ScriptResult } from "./worker-messages.ts";
+import { type Logged, PROGRESS, type ScriptJob, type ScriptResult } from "./worker-messages.ts";
 
 /** A Lua VM whose memory has grown beyond this is replaced, because WebAssembly memory never shrinks. */
 const VM_BYTES_MAX = 32 * 1024 * 1024;
@@ -37,15 +38,18 @@ export class WorkerJobHandler {
   #run: RedisCallExecutor | undefined;
   #messages: Logged["messages"][number][] = [];
   #dropped = 0;
-  readonly #size: Int32Array;
+  readonly #progress: Int32Array;
+  /** Shared by all runs, which saves each the allocation of a buffer. */
+  readonly #writer = new ReplyWriter();
 
-  /** @param size Shared with the main thread: how many keys or members the running script handles. */
-  constructor(size: Int32Array = new Int32Array(1)) {
-    this.#size = size;
+  /** @param progress Shared with the main thread: see {@link PROGRESS}. */
+  constructor(progress: Int32Array = new Int32Array(2)) {
+    this.#progress = progress;
   }
 
   take(job: ScriptJob): ScriptResult {
-    Atomics.store(this.#size, 0, 0);
+    Atomics.store(this.#progress, PROGRESS.size, 0);
+    Atomics.store(this.#progress, PROGRESS.jobId, job.id);
     const result = this.#execute(job);
     this.#run = undefined;
     if (this.#messages.length === 0) return result;
@@ -57,7 +61,7 @@ export class WorkerJobHandler {
 
   #execute({ id, sha, source, run }: ScriptJob): ScriptResult {
     const lua = this.#vm();
-    this.#run = run === undefined ? undefined : new RedisCallExecutor(run, this.#size);
+    this.#run = run === undefined ? undefined : new RedisCallExecutor(run, this.#progress);
     try {
       const code = withoutShebang(source);
       const [outcome, value, line] = lua.call([sha, code, run?.keys, run?.args, run?.seed]);
@@ -67,7 +71,7 @@ export class WorkerJobHandler {
       if (missing !== undefined) return { id, kind: "missing", ...missing };
       if (outcome === "memory") throw new LuaBroken(String(value));
       if (outcome === "error") return failed(id, withPosition(String(value), sha, Number(line)));
-      return { id, kind: "done", ...(this.#run?.result(value) ?? NOTHING) };
+      return { id, kind: "done", ...(this.#run?.result(value, this.#writer) ?? NOTHING) };
     } catch (error) {
       if (error instanceof LuaStopped) return failed(id, withPosition(`ERR ${KILLED}`, sha, 1));
       if (!(error instanceof LuaBroken)) throw error;

@@ -7,6 +7,13 @@ import type { PendingWrite } from "../atomic/transaction-view.ts";
 import type { Got } from "../keyspace.ts";
 import type { Protocol } from "../protocol/reply.ts";
 
+/** Indexes in the `Int32Array` that the thread writes and the main thread reads. */
+export const PROGRESS = {
+  /** How many keys or members the running script handles. */
+  size: 0,
+  jobId: 1,
+} as const;
+
 export interface ScriptJob {
   readonly id: number;
   /** SHA-1 of the source, in hexadecimal. */
