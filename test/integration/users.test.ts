@@ -573,7 +573,7 @@ test("SLOWLOG GET, /metrics and the dashboard show a user only the keys that it 
   expect(log).toContain("visible");
   expect(log).not.toContain("hidden");
   expect(await operator.ask("slowlog get -1")).toBe("*0\r\n");
-  for (const path of ["/metrics", "/page/cluster"]) {
+  for (const path of ["/metrics?keys=true", "/page/cluster"]) {
     const pageOf = async (user: string): Promise<string> =>
       (
         await httpGet(new URL(nodes[1]!.url).host, path, {
