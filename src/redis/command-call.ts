@@ -36,6 +36,8 @@ export class Call implements Waiter {
   startMs: number | undefined;
   /** Size of the values read, which may exceed the reply's size. Used to adapt the concurrency limit. */
   valueBytes = 0;
+  /** What the call counts in its connection's `ReplyBudget`. */
+  heldBytes = 0;
   readonly #listener: CallListener;
   #reply: Reply | undefined;
   #convert: Convert | undefined;

@@ -7,8 +7,8 @@
 // 3. Backpressure on input: at most `RUNNING_MAX` requests run, fewer if replies are large. The next request
 //    is parsed only when there is room, and the socket is paused while unparsed input waits. A connection's
 //    memory is therefore bounded, whatever the client sends.
-// 4. Backpressure on output: no request is parsed while the client is not reading its replies.
-//    `push-backlog.ts` bounds the push messages that pile up.
+// 4. Backpressure on output: no request starts while the client is not reading its replies
+//    (`order/reply-budget.ts`). `push-backlog.ts` bounds the push messages that pile up.
 // 5. When a request fails in an outage, the writes already received behind it fail without running.
 //    Otherwise each would wait for its own deadline in turn, and could overtake the failed one.
 
@@ -36,6 +36,7 @@ import {
 } from "./order/command-claims.ts";
 import { type Claim, CommandOrder } from "./order/command-order.ts";
 import { HoldUpMeter } from "./order/hold-up-meter.ts";
+import { ReplyBudget } from "./order/reply-budget.ts";
 import { SharedLookups } from "./order/shared-lookups.ts";
 import { type BatchPolicy, isPlainWrite, OrderedWrites } from "./ordered-writes.ts";
 import { type CommandSpec, fitsArity, isOnData, isWrite } from "./protocol/command-table.ts";
@@ -152,6 +153,10 @@ export class Connection implements Session, CallListener {
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
   readonly #order = new CommandOrder<Step>();
+  readonly #budget = new ReplyBudget({
+    oldest: () => this.#running[0],
+    isClientReading: () => this.#isClientReading(),
+  });
   readonly #rules: ClaimRules;
   readonly #writes: OrderedWrites;
   readonly #lookups: SharedLookups;
@@ -179,7 +184,7 @@ export class Connection implements Session, CallListener {
     this.#socket = socket;
     this.#ports = ports;
     this.#writes = new OrderedWrites(ports.services.keyspace, ports.batches, ports.localSize);
-    this.#lookups = new SharedLookups(ports.services.keyspace, ports.metrics);
+    this.#lookups = new SharedLookups(ports.services.keyspace, this.#budget, ports.metrics);
     this.#rules = { isUnordered: ports.isUnordered, scripts: ports.services.scriptCache };
     this.#holdUps = new HoldUpMeter(ports.nowMs, (ms) => ports.onHeldUp(this, ms));
     this.#context = { session: this, services: ports.services };
@@ -271,6 +276,7 @@ export class Connection implements Session, CallListener {
     // Without a ticket, the call has ended within `#admit`, which takes care of the reply.
     if (call.ticket === undefined) return;
     this.#order.leave(call.ticket);
+    if (call.keyspace !== this.#lookups) this.#budget.charge(call, bytesOf(call.reply!));
     // The buffer of a value reply is reused after this method returns, so write the value or copy it now.
     if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
     else call.keep();
@@ -304,13 +310,19 @@ export class Connection implements Session, CallListener {
   }
 
   #process(): void {
+    this.#lookups.resume();
     while (!this.#isClosed) {
-      const ready = this.#order.takeReady();
-      if (ready !== undefined) this.#start(ready);
-      else if (!this.#maybeAdmitNext()) break;
+      const hasProgressed = this.#order.hasReady ? this.#maybeStartReady() : this.#maybeAdmitNext();
+      if (!hasProgressed) break;
     }
     this.#holdUps.update(this.#isWaitingForOrder());
     this.#readOrPause();
+  }
+
+  #maybeStartReady(): boolean {
+    const ready = this.#order.takeReady(({ call }) => this.#budget.allows(call));
+    if (ready !== undefined) this.#start(ready);
+    return ready !== undefined;
   }
 
   #maybeAdmitNext(): boolean {
@@ -338,11 +350,7 @@ export class Connection implements Session, CallListener {
       this.#ports.hold(this);
       return false;
     }
-    if (this.#isOutputBackedUp()) {
-      // The client cannot read replies that are still in `#writer`, so flush them before waiting for it.
-      this.flush();
-      if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return false;
-    }
+    if (!this.#budget.allows()) return false;
     const request = this.#parser.next();
     if (request === undefined) {
       this.#isEnding = this.#isInputOver;
@@ -490,7 +498,9 @@ export class Connection implements Session, CallListener {
   #start({ call, handler }: Step): void {
     call.startMs = fastMonotonicMs();
     call.request.database = this.database;
+    this.#lookups.reader = call;
     runHandler(handler, call, this.#context);
+    this.#lookups.reader = undefined;
   }
 
   #writeEnded(): void {
@@ -505,6 +515,7 @@ export class Connection implements Session, CallListener {
   }
 
   #writeReply(call: Call): void {
+    this.#budget.release(call);
     const { replies } = this;
     // CLIENT REPLY SKIP suppresses its own reply and the reply to the next request.
     if (replies === "skip next") this.replies = "skip";
@@ -521,6 +532,12 @@ export class Connection implements Session, CallListener {
     this.#isPaused = isFull;
     if (isFull) this.#socket.pause();
     else this.#socket.resume();
+  }
+
+  #isClientReading(): boolean {
+    // The client cannot read replies that are still in `#writer`, so flush them before waiting for it.
+    if (this.#isOutputBackedUp()) this.flush();
+    return !this.#isOutputBackedUp();
   }
 
   #isOutputBackedUp(): boolean {

@@ -134,9 +134,9 @@ export class SimulatedConnections {
     } as unknown as ConnectionPorts;
   }
 
-  /** Opens a connection on which bytes take no time. */
-  connect(): RawRedis {
-    const [client, server] = [new EventEmitter(), new EventEmitter()];
+  /** Opens a connection on which bytes take no time. `server` is the node's end of it. */
+  connect(server = new EventEmitter()): RawRedis {
+    const client = new EventEmitter();
     const writingTo = (peer: EventEmitter) => (bytes: Uint8Array) => {
       const chunk = Buffer.from(bytes);
       queueMicrotask(() => peer.emit("data", chunk));

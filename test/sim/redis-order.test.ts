@@ -1,5 +1,6 @@
 // The order of a Redis connection's commands, and what it costs, on virtual time. SEED repeats one run.
 
+import { EventEmitter } from "node:events";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Prng } from "../../src/base/hashing/prng.ts";
 import type { Call } from "../../src/redis/command-call.ts";
@@ -203,6 +204,43 @@ test.each([
     const { port } = await timePipeline(isUnordered, commandsOf, 1_200);
 
     expect(port.heldUpMs).toBe(isHeldUp ? 2_000 : 0);
+  },
+);
+
+test.each([
+  ["GETs", false, ["get", "large"]],
+  ["MGETs", false, ["mget", "large", "small"]],
+  ["scripts", true, ["eval", "return redis.call('get', KEYS[1])", "1", "large"]],
+])(
+  "Hundreds of waiting %s of one large value stop while the client does not read",
+  async (_, isUnordered, command) => {
+    const port = new SimulatedConnections(new Prng(1), { isUnordered, delay: () => 1 });
+    const socket = new EventEmitter() as EventEmitter & {
+      writableLength: number;
+      write(bytes: Buffer): void;
+    };
+    const redis = port.connect(socket);
+    // Small replies open the connection's window to its full size.
+    await port.finish(
+      send(redis, ["set", "large", "v".repeat(500_000)], ...Array(200).fill(["get", "small"])),
+    );
+    let sentBytes = 0;
+    socket.write = ({ length }) => {
+      socket.writableLength += length;
+      sentBytes += length;
+    };
+    const idle = () => port.finish(new Promise((resolve) => port.queue.after(1_000, () => resolve(0))));
+
+    void send(redis, ...Array(200).fill(command));
+    await idle();
+
+    expect(sentBytes).toBeLessThan(10 * 2 ** 20);
+    while (socket.writableLength > 0) {
+      socket.writableLength = 0;
+      socket.emit("drain");
+      await idle();
+    }
+    expect(Math.floor(sentBytes / 500_000)).toBe(200);
   },
 );
 

@@ -96,9 +96,15 @@ export class CommandOrder<Command> {
     }
   }
 
-  /** Returns a waiting command that may now start, if any. Start them all before another enters. */
-  takeReady(): Command | undefined {
-    return this.#ready.shift();
+  /** Whether a command has its lanes and waits to be taken. No other may enter until it is (invariant 3). */
+  get hasReady(): boolean {
+    return this.#ready.length > 0;
+  }
+
+  /** Returns the first such command for which `mayStart` holds. That must be all, or only the oldest. */
+  takeReady(mayStart: (command: Command) => boolean): Command | undefined {
+    const index = this.#ready.findIndex(mayStart);
+    return index === -1 ? undefined : this.#ready.splice(index, 1)[0];
   }
 
   #groupFor(name: string, isShared: boolean): Group<Command> {

@@ -7,20 +7,27 @@
 //    was acknowledged before the client sent it.
 // 3. Reads that want different parts of an entry, such as two fields of a hash, get concurrent lookups. Those
 //    answers count only while they show one version, and the other reads wait for the next round.
+// 4. Each read gets its own copy of an answer, so sharing stops at the connection's `ReplyBudget`.
 
 import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Change } from "../../core/messages/values.ts";
-import { copyOf } from "../command-call.ts";
+import { type Call, copyOf } from "../command-call.ts";
 import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace.ts";
 import type { RequestMetrics } from "../server-dependencies.ts";
+import type { ReplyBudget } from "./reply-budget.ts";
+
+/** Lookups in one round of a key. Each may return a large part of the entry. */
+const LOOKUPS_MAX = 16;
 
 interface Read {
+  readonly call: Call;
   readonly want: Wanted;
   readonly waiter: Waiter;
 }
 
 /** The unanswered reads of one key, in the order sent. */
 interface Queue {
+  readonly key: string;
   readonly reads: Read[];
   /** How many reads at the front the round in flight is for. */
   count: number;
@@ -31,13 +38,19 @@ interface Queue {
 /** A keyspace for commands that start all their reads at once. The limit on running requests bounds it. */
 export class SharedLookups implements Keyspace {
   readonly isPrivateView = false;
+  /** The call that the next reads belong to. The connection sets it while it starts a call. */
+  reader: Call | undefined;
   readonly #keyspace: Keyspace;
+  readonly #budget: ReplyBudget;
   readonly #metrics: RequestMetrics;
   readonly #queues = new Map<string, Queue>();
+  /** The queues whose next round waits for the budget. */
+  #paused: Queue[] = [];
   #arrivals = 0;
 
-  constructor(keyspace: Keyspace, metrics: RequestMetrics) {
+  constructor(keyspace: Keyspace, budget: ReplyBudget, metrics: RequestMetrics) {
     this.#keyspace = keyspace;
+    this.#budget = budget;
     this.#metrics = metrics;
   }
 
@@ -46,73 +59,84 @@ export class SharedLookups implements Keyspace {
     this.#arrivals++;
   }
 
+  /** Starts the rounds that the budget now allows. */
+  resume(): void {
+    if (this.#paused.length === 0) return;
+    const paused = this.#paused;
+    this.#paused = [];
+    for (const queue of paused) this.#nextRound(queue);
+  }
+
   get(key: string, want: Wanted, waiter: Waiter): void {
+    const read = { call: this.reader!, want, waiter }; // only a started call reads
     const queue = this.#queues.get(key);
     if (queue === undefined) {
-      this.#lookUpOnce(key, { reads: [{ want, waiter }], count: 1, arrivals: 0 });
+      const first = { key, reads: [read], count: 1, arrivals: 0 };
+      this.#lookUpOnce(first);
+      // A local copy answers at once, and then the queue is never stored.
+      if (first.reads.length > 0) this.#queues.set(key, first);
       return;
     }
-    const isFirstInLine = queue.count === queue.reads.length;
-    if (isFirstInLine && queue.arrivals === this.#arrivals && isSame(want, queue.reads[0]!.want))
-      queue.count++;
-    queue.reads.push({ want, waiter });
+    const mayJoin = queue.count === queue.reads.length && queue.arrivals === this.#arrivals;
+    if (mayJoin && isSame(want, queue.reads[0]!.want)) queue.count++;
+    queue.reads.push(read);
   }
 
   write(key: string, change: Change, waiter: Waiter): void {
     this.#keyspace.write(key, change, waiter);
   }
 
-  /** Runs a round for reads that all want the same. A local copy answers before the queue is ever stored. */
-  #lookUpOnce(key: string, queue: Queue): void {
-    let isAnswered = false;
+  #nextRound(queue: Queue): void {
+    const [first] = queue.reads;
+    queue.count = queue.reads.length;
+    queue.arrivals = -1;
+    if (first === undefined) this.#queues.delete(queue.key);
+    else if (!this.#budget.allows(first.call)) this.#paused.push(queue);
+    else if (queue.reads.every(({ want }) => isSame(want, first.want))) this.#lookUpOnce(queue);
+    else this.#lookUpEach(queue);
+  }
+
+  /** Runs a round for reads that all want the same. */
+  #lookUpOnce(queue: Queue): void {
     queue.arrivals = this.#arrivals;
-    this.#keyspace.get(key, queue.reads[0]!.want, {
-      settle: (answer) => {
-        isAnswered = true;
-        for (let index = 0; index < queue.count; index++) {
-          if (index > 0) this.#countShared(key, answer);
-          queue.reads[index]!.waiter.settle(answer);
-        }
-        this.#nextRound(key, queue, queue.count);
-      },
+    this.#keyspace.get(queue.key, queue.reads[0]!.want, {
+      settle: (answer) => this.#deliver(queue, () => answer, 1),
     });
-    if (!isAnswered) this.#queues.set(key, queue);
   }
 
   /** Runs a round for reads that want different parts (invariant 3). */
-  #lookUpEach(key: string, queue: Queue): void {
-    queue.arrivals = -1;
-    const wants = queue.reads.map(({ want }) => withVersion(want));
-    const names = wants.map(nameOf);
-    const lookups = new Map(names.map((name, index) => [name, wants[index]!]));
+  #lookUpEach(queue: Queue): void {
+    const lookups = new Map<string, Wanted>();
+    const names: string[] = [];
+    for (const { want } of queue.reads) {
+      const name = nameOf(withVersion(want));
+      if (lookups.size === LOOKUPS_MAX && !lookups.has(name)) break;
+      lookups.set(name, withVersion(want));
+      names.push(name);
+    }
     const answers = new Map<string, Answer>();
-    const finish = (): void => {
-      const count = countConsistent(names.map((name) => answers.get(name)!));
-      for (const [index, name] of names.slice(0, count).entries()) {
-        if (!lookups.delete(name)) this.#countShared(key, answers.get(name)!);
-        queue.reads[index]!.waiter.settle(answers.get(name)!);
-      }
-      this.#nextRound(key, queue, count);
-    };
-    for (const [name, want] of [...lookups]) {
-      this.#keyspace.get(key, want, {
-        settle: (answer) => {
-          if (answers.set(name, copyOf(answer)).size === lookups.size) finish();
-        },
-      });
+    for (const [name, want] of lookups) {
+      const settle = (answer: Answer): void => {
+        if (answers.set(name, copyOf(answer)).size < lookups.size) return;
+        const inOrder = names.map((each) => answers.get(each)!);
+        queue.count = countConsistent(inOrder);
+        this.#deliver(queue, (index) => inOrder[index]!, lookups.size);
+      };
+      this.#keyspace.get(queue.key, want, { settle });
     }
   }
 
-  #nextRound(key: string, queue: Queue, answered: number): void {
-    const { reads } = queue;
-    if (answered === reads.length) {
-      this.#queues.delete(key);
-      return;
-    }
-    reads.splice(0, answered);
-    queue.count = reads.length;
-    if (reads.every(({ want }) => isSame(want, reads[0]!.want))) this.#lookUpOnce(key, queue);
-    else this.#lookUpEach(key, queue);
+  /** Answers the reads of a round, or as many as the budget allows, and goes on with the others. */
+  #deliver(queue: Queue, answerAt: (index: number) => Answer, lookupCount: number): void {
+    let index = 0;
+    do {
+      const [{ call, waiter }, answer] = [queue.reads[index]!, answerAt(index)];
+      if (index >= lookupCount) this.#countShared(queue.key, answer);
+      if (answer.kind === "got") this.#budget.charge(call, answer.value.length);
+      waiter.settle(answer);
+    } while (++index < queue.count && this.#budget.allows(queue.reads[index]!.call));
+    queue.reads.splice(0, index);
+    this.#nextRound(queue);
   }
 
   /** Keeps the hit ratio and the list of hot keys true to what clients ask for. */
