@@ -69,12 +69,9 @@ export class SharedLookups implements Keyspace {
 
   get(key: string, want: Wanted, waiter: Waiter): void {
     const read = { call: this.reader!, want, waiter }; // only a started call reads
-    const queue = this.#queues.get(key);
+    const queue = this.#queues.size === 0 ? undefined : this.#queues.get(key);
     if (queue === undefined) {
-      const first = { key, reads: [read], count: 1, arrivals: 0 };
-      this.#lookUpOnce(first);
-      // A local copy answers at once, and then the queue is never stored.
-      if (first.reads.length > 0) this.#queues.set(key, first);
+      this.#lookUpFirst(key, read);
       return;
     }
     const mayJoin = queue.count === queue.reads.length && queue.arrivals === this.#arrivals;
@@ -84,6 +81,21 @@ export class SharedLookups implements Keyspace {
 
   write(key: string, change: Change, waiter: Waiter): void {
     this.#keyspace.write(key, change, waiter);
+  }
+
+  /** Fast path: a local copy answers at once, and then the read needs no queue. */
+  #lookUpFirst(key: string, read: Read): void {
+    let queue: Queue | undefined;
+    let isAnswered = false;
+    const settle = (answer: Answer): void => {
+      isAnswered = true;
+      if (queue === undefined) this.#answer(read, answer);
+      else this.#deliver(queue, () => answer, 1);
+    };
+    this.#keyspace.get(key, read.want, { settle });
+    if (isAnswered) return;
+    queue = { key, reads: [read], count: 1, arrivals: this.#arrivals };
+    this.#queues.set(key, queue);
   }
 
   #nextRound(queue: Queue): void {
@@ -130,13 +142,16 @@ export class SharedLookups implements Keyspace {
   #deliver(queue: Queue, answerAt: (index: number) => Answer, lookupCount: number): void {
     let index = 0;
     do {
-      const [{ call, waiter }, answer] = [queue.reads[index]!, answerAt(index)];
-      if (index >= lookupCount) this.#countShared(queue.key, answer);
-      if (answer.kind === "got") this.#budget.charge(call, answer.value.length);
-      waiter.settle(answer);
+      if (index >= lookupCount) this.#countShared(queue.key, answerAt(index));
+      this.#answer(queue.reads[index]!, answerAt(index));
     } while (++index < queue.count && this.#budget.allows(queue.reads[index]!.call));
     queue.reads.splice(0, index);
     this.#nextRound(queue);
+  }
+
+  #answer({ call, waiter }: Read, answer: Answer): void {
+    if (answer.kind === "got") this.#budget.charge(call, answer.value.length);
+    waiter.settle(answer);
   }
 
   /** Keeps the hit ratio and the list of hot keys true to what clients ask for. */
