@@ -184,10 +184,13 @@ export class FastMsgpackEncoder {
   #anyText(text: string, at: number): number {
     const bytes = this.#bytes;
     const start = writeTextHeader(this.#view, at, text.length);
-    const size = bytes.write(text, start);
-    if (size === text.length) return start + size;
-    if (!isWellFormed(text)) bytes.set(encodeWtf8(text), start);
-    else if (needsExtension(text)) return FAILED;
+    let size = text.length < SHORT_TEXT ? writeShortText(bytes, start, text) : -1;
+    if (size < 0) {
+      size = bytes.write(text, start);
+      if (size === text.length) return start + size;
+      if (!isWellFormed(text)) bytes.set(encodeWtf8(text), start);
+      else if (needsExtension(text)) return FAILED;
+    }
     const target = at + textHeaderSize(size);
     if (target !== start) bytes.copyWithin(target, start, start + size);
     return writeTextHeader(this.#view, at, size) + size;
@@ -217,9 +220,30 @@ interface Convertible {
   readonly toJSON?: unknown;
 }
 
-function writeLastName(view: DataView, at: number, { words, size }: Shape): number {
-  for (let index = 0; index < words.length; index++) view.setInt32(at + 4 * index, words[index]!, true);
+function writeLastName(view: DataView, at: number, { doubles, size }: Shape): number {
+  for (let index = 0; index < doubles.length; index++) view.setFloat64(at + 8 * index, doubles[index]!, true);
   return at + size;
+}
+
+/** Writes `text` as UTF-8 and returns its size; -1 if it has a surrogate or a byte order mark. */
+function writeShortText(bytes: Uint8Array, start: number, text: string): number {
+  let at = start;
+  for (let index = 0; index < text.length; index++) {
+    const unit = codeUnitAt(text, index);
+    if (unit < 0x80) {
+      bytes[at++] = unit;
+      continue;
+    }
+    if ((unit & 0xf800) === 0xd800 || unit === 0xfeff) return -1;
+    if (unit < 0x800) {
+      bytes[at++] = 0xc0 | (unit >> 6);
+    } else {
+      bytes[at++] = 0xe0 | (unit >> 12);
+      bytes[at++] = 0x80 | ((unit >> 6) & 0x3f);
+    }
+    bytes[at++] = 0x80 | (unit & 0x3f);
+  }
+  return at - start;
 }
 
 function isValidDate(value: object): value is Date {

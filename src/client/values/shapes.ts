@@ -40,6 +40,8 @@ export interface Shape {
   /** The last name as msgpack: its size, and its bytes as little-endian words that are padded with zeros. */
   readonly size: number;
   readonly words: readonly number[];
+  /** The same bytes in eights, which are faster to copy. Valid UTF-8 never has the bits of a NaN. */
+  readonly doubles: readonly number[];
   /** A hash of all names. */
   readonly hash: number;
   children: Map<string, Shape> | undefined;
@@ -179,15 +181,18 @@ function newShape(parent: Shape | undefined, name: string, hash: number): Shape 
   const text = Buffer.from(name);
   const header = text.length < 0x20 ? [0xa0 | text.length] : [0xd9, text.length];
   const size = header.length + text.length;
-  const bytes = Buffer.concat([Buffer.from(header), text], size + 3);
+  const bytes = Buffer.concat([Buffer.from(header), text], size + 7);
   const words: number[] = [];
   for (let at = 0; at < size; at += 4) words.push(bytes.readInt32LE(at));
+  const doubles: number[] = [];
+  for (let at = 0; at < size; at += 8) doubles.push(bytes.readDoubleLE(at));
   return {
     parent,
     count: parent === undefined ? 0 : parent.count + 1,
     name,
     size,
     words,
+    doubles,
     hash,
     children: undefined,
     next: undefined,
