@@ -20,6 +20,7 @@ import {
   STRUCTURES_MAX,
 } from "./msgpack-record-format.ts";
 import { addProperty, assemble, type Properties, SHAPE_NAMES_MAX, type Shape, Shapes } from "./shapes.ts";
+import { isAscii, readShortText } from "./short-text.ts";
 import { readTimestamp, TIMESTAMP } from "./timestamps.ts";
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 import { decodeWtf8 } from "./wtf8.ts";
@@ -31,7 +32,7 @@ export const NOT_PLAIN = Symbol("not plain");
  * each. V8 copies such a slice. A longer one would keep the whole window in memory.
  */
 const SHORT_BYTES = 12;
-/** Up to this size, checking for ASCII takes less time than the simpler decoding saves. */
+/** Longer strings go straight to Node's UTF-8 decoder. For shorter ones, there are faster ways. */
 const CHECKED_BYTES_MAX = 96;
 /** How many input bytes `#window` holds. */
 const WINDOW_BYTES = 2_048;
@@ -330,7 +331,9 @@ export class FastMsgpackDecoder {
     const start = this.#skip(size);
     const end = start + size;
     if (end > this.#end) return NOT_PLAIN;
-    if (size > CHECKED_BYTES_MAX || !isAscii(this.#view, start, end)) return decodeText(bytes, start, end);
+    if (size > CHECKED_BYTES_MAX) return decodeText(bytes, start, end);
+    if (!isAscii(this.#view, start, end))
+      return readShortText(bytes, start, end) ?? decodeText(bytes, start, end);
     if (size > SHORT_BYTES) return bytes.toString("latin1", start, end);
     if (end > this.#windowStart + this.#window.length) {
       this.#window = bytes.toString("latin1", start, Math.min(start + WINDOW_BYTES, this.#end));
@@ -366,12 +369,4 @@ function isAt(bytes: Uint8Array, start: number, text: string): boolean {
   for (let index = 0; index < text.length; index++)
     if (codeUnitAt(text, index) !== bytes[start + index]) return false;
   return true;
-}
-
-function isAscii(view: DataView, start: number, end: number): boolean {
-  let bits = 0;
-  let at = start;
-  for (; at + 4 <= end; at += 4) bits |= view.getInt32(at, true);
-  for (; at < end; at++) bits |= view.getUint8(at);
-  return (bits & 0x8080_8080) === 0;
 }

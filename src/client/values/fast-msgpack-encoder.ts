@@ -28,6 +28,7 @@ import {
 } from "./msgpack-record-format.ts";
 import { kindOf } from "./object-kinds.ts";
 import { type Properties, SHAPE_NAMES_MAX, type Shape, Shapes } from "./shapes.ts";
+import { writeShortText } from "./short-text.ts";
 import { writeTimestamp } from "./timestamps.ts";
 import { isWellFormed, needsExtension, VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 import { encodeWtf8 } from "./wtf8.ts";
@@ -223,27 +224,6 @@ interface Convertible {
 function writeLastName(view: DataView, at: number, { doubles, size }: Shape): number {
   for (let index = 0; index < doubles.length; index++) view.setFloat64(at + 8 * index, doubles[index]!, true);
   return at + size;
-}
-
-/** Writes `text` as UTF-8 and returns its size; -1 if it has a surrogate or a byte order mark. */
-function writeShortText(bytes: Uint8Array, start: number, text: string): number {
-  let at = start;
-  for (let index = 0; index < text.length; index++) {
-    const unit = codeUnitAt(text, index);
-    if (unit < 0x80) {
-      bytes[at++] = unit;
-      continue;
-    }
-    if ((unit & 0xf800) === 0xd800 || unit === 0xfeff) return -1;
-    if (unit < 0x800) {
-      bytes[at++] = 0xc0 | (unit >> 6);
-    } else {
-      bytes[at++] = 0xe0 | (unit >> 12);
-      bytes[at++] = 0x80 | ((unit >> 6) & 0x3f);
-    }
-    bytes[at++] = 0x80 | (unit & 0x3f);
-  }
-  return at - start;
 }
 
 function isValidDate(value: object): value is Date {

@@ -139,6 +139,15 @@ describe("encodeValue", () => {
 });
 
 describe("FastMsgpackDecoder", () => {
+  test("reads valid and invalid UTF-8 as the general path does", () => {
+    const edges = [0x41, 0x7f, 0x80, 0x9f, 0xa0, 0xbf, 0xc1, 0xc2, 0xdf, 0xe0, 0xed, 0xef, 0xf0];
+    const texts = edges.flatMap((a) => edges.flatMap((b) => [[a, b], ...edges.map((c) => [a, b, c])]));
+    // The empty map after each text looks like a continuation byte.
+    const samples = texts.map((text) => Uint8Array.of(0x92, 0xa0 + text.length, ...text, 0x80));
+
+    expect(samples.map((bytes) => reader.read(bytes))).toEqual(samples.map(unpackGeneral));
+  });
+
   test("accepts damaged bytes only if the general path returns the same value", () => {
     const prng = new Prng(Number(process.env.SEED ?? 1));
     const samples = fc.sample(plainValue, 200).map((value) => new Uint8Array(packGeneral(value)));
