@@ -334,6 +334,11 @@ describe("The rules on exports, comments and types", () => {
     expect(violationsIn("src/io/a.ts", body)).toEqual([]);
   });
 
+  test("find an array with holes in the client", () => {
+    expect(violationsIn("src/client/a.ts", "const a = new Array<string>(count);")).toHaveLength(1);
+    expect(violationsIn("src/client/a.ts", 'const a = new Array<string>(count).fill("");')).toEqual([]);
+  });
+
   test("find comments that do not wrap", () => {
     const words = "word ".repeat(22);
 

@@ -15,6 +15,7 @@
 // Writing trusts its input. Reading checks every length against the remaining bytes, and never allocates on
 // the strength of a declared length alone.
 
+import { filledArray } from "../base/structures/filled-array.ts";
 import { codeUnitAt } from "../base/text/code-units.ts";
 import { check, InvalidField } from "./field-codecs.ts";
 
@@ -381,7 +382,7 @@ export class PackedReader {
     const total = this.#readLengths(lengths, count, range);
     const start = this.#take(total);
     const all = textOf(this.#bytes.subarray(start, start + total));
-    const texts = new Array<string>(count);
+    const texts = filledArray<string>(count);
     let at = 0;
     if (all.length === total) {
       // The text has one UTF-16 code unit per byte, so it is all ASCII and can be sliced by byte lengths.
@@ -406,7 +407,7 @@ export class PackedReader {
     const total = this.#readLengths(lengths, count, range);
     let at = this.#take(total) + this.#bytes.byteOffset;
     const { buffer } = this.#bytes;
-    const parts = new Array<Uint8Array>(count);
+    const parts = filledArray<Uint8Array>(count);
     for (let index = 0; index < count; index++) {
       const length = lengths[index]!;
       parts[index] = new Uint8Array(buffer, at, length);

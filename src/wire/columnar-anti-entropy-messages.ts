@@ -6,6 +6,7 @@
 // has the limit that `schema.ts` sets.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { filledArray } from "../base/structures/filled-array.ts";
 import { PULL_ENTRIES_MAX, SLOTS_MAX } from "../core/messages/limits.ts";
 import type { Pull, PullReply, SlotDigest } from "../core/messages/replicas.ts";
 import type { Entry } from "../core/messages/values.ts";
@@ -91,7 +92,7 @@ export const pull: Columns<Pull> = {
     const slots = readList(bytes, total, SLOT);
     const sums = readList(bytes, total, COUNT);
     const counts = readList(bytes, total, UINT32);
-    const messages = new Array<Pull>(count);
+    const messages = filledArray<Pull>(count);
     let at = 0;
     for (let index = 0; index < count; index++) {
       const end = at + small(lengths[index]!);
@@ -144,7 +145,7 @@ export const pulled: Columns<PullReply> = {
     const isSame = readList(bytes, total, BOOL);
     const entryCounts = readLengths(bytes, count, PULL_ENTRIES_MAX);
     const entries: readonly Entry[] = entryCounts.total === 0 ? [] : readEntries(bytes, entryCounts.total);
-    const messages = new Array<PullReply>(count);
+    const messages = filledArray<PullReply>(count);
     let at = 0;
     let entryAt = 0;
     for (let index = 0; index < count; index++) {

@@ -3,6 +3,7 @@
 // a column fills a scratch array, which the next run overwrites.
 
 import type { RingId } from "../base/ids.ts";
+import { filledArray } from "../base/structures/filled-array.ts";
 import { interned } from "../base/text/string-interning.ts";
 import type { Entry, ValueFormat } from "../core/messages/values.ts";
 import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./column-packing.ts";
@@ -85,7 +86,7 @@ export function small(value: number): number {
 }
 
 export function keysOf(run: readonly { readonly key: string }[]): string[] {
-  const keys = new Array<string>(run.length);
+  const keys = filledArray<string>(run.length);
   for (let index = 0; index < run.length; index++) keys[index] = run[index]!.key;
   return keys;
 }
@@ -136,7 +137,7 @@ export function readRingIds(bytes: PackedReader, count: number): readonly RingId
 
 /** Returns `count` copies of `id`. Uses a loop, because `Array.prototype.fill` is slow for short arrays. */
 function repeated(id: RingId, count: number): readonly RingId[] {
-  const ids = new Array<RingId>(count);
+  const ids = filledArray<RingId>(count);
   for (let index = 0; index < count; index++) ids[index] = id;
   return ids;
 }
@@ -173,7 +174,7 @@ function writeColumns(entries: readonly Entry[], out: PackedWriter): void {
   out.numbers(scratch, count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.value === undefined ? 0 : 1;
   out.numbers(scratch, count);
-  const values = new Array<Uint8Array>(count);
+  const values = filledArray<Uint8Array>(count);
   for (let index = 0; index < count; index++) values[index] = entries[index]!.value ?? NO_BYTES;
   out.bytes(values);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.opClient;
@@ -197,7 +198,7 @@ export function readEntries(bytes: PackedReader, count: number): Entry[] {
   const opClients = readIntegers(bytes, count, COUNT);
   const opSeqs = readIntegers(bytes, count, COUNT);
   const opAttempts = readIntegers(bytes, count, UINT32);
-  const entries = new Array<Entry>(count);
+  const entries = filledArray<Entry>(count);
   for (let index = 0; index < count; index++) {
     const value = values[index]!;
     check(haveValues[index] === 1 || value.length === 0, "no value bytes in a tombstone");

@@ -9,6 +9,7 @@
 // 2. The fields, their order and their ranges are those that `schema.ts` defines for the kind, with nested
 //    fields flattened.
 
+import { filledArray } from "../base/structures/filled-array.ts";
 import type { Message } from "../core/messages/message.ts";
 import type {
   Decide,
@@ -88,7 +89,7 @@ const get: Columns<GetRequest> = {
     const reads = readIntegers(bytes, count, READ.range);
     const wants = readIntegers(bytes, count, WANT.range);
     const notAfters = readMillis(bytes, count);
-    const messages = new Array<GetRequest>(count);
+    const messages = filledArray<GetRequest>(count);
     for (let index = 0; index < count; index++) {
       messages[index] = {
         kind: "get",
@@ -113,7 +114,7 @@ const got: Columns<GetReply> = {
     out.numbers(scratch, count);
     for (let index = 0; index < count; index++) scratch[index] = run[index]!.format;
     out.numbers(scratch, count);
-    const values = new Array<Uint8Array>(count);
+    const values = filledArray<Uint8Array>(count);
     for (let index = 0; index < count; index++) values[index] = run[index]!.value;
     out.bytes(values);
     for (let index = 0; index < count; index++) scratch[index] = run[index]!.version;
@@ -128,7 +129,7 @@ const got: Columns<GetReply> = {
     const values = bytes.bytes(count, scratchPool.take(count), BYTES);
     const versions = readIntegers(bytes, count, COUNT);
     const expiries = readMillis(bytes, count);
-    const messages = new Array<GetReply>(count);
+    const messages = filledArray<GetReply>(count);
     for (let index = 0; index < count; index++) {
       messages[index] = {
         kind: "got",
@@ -161,7 +162,7 @@ const writeColumns: Columns<WriteRequest> = {
   write(run, out) {
     writeIds(run, out);
     out.texts(keysOf(run));
-    const values = new Array<Uint8Array>(run.length);
+    const values = filledArray<Uint8Array>(run.length);
     for (let index = 0; index < run.length; index++) values[index] = setOf(run[index]!).value;
     out.bytes(values);
     write(run, out, (message) => setOf(message).format);
@@ -192,7 +193,7 @@ const writeColumns: Columns<WriteRequest> = {
     const attempts = readIntegers(bytes, count, UINT32);
     const notAfters = readMillis(bytes, count);
     const begunAts = readMillis(bytes, count);
-    const messages = new Array<WriteRequest>(count);
+    const messages = filledArray<WriteRequest>(count);
     for (let index = 0; index < count; index++) {
       const wantsVersion = conditions[index]! >= WANTS_VERSION;
       const change = {
@@ -235,7 +236,7 @@ const written: Columns<WriteReply> = {
     const ids = readIntegers(bytes, count, UINT32);
     const types = readIntegers(bytes, count, OUTCOME);
     const numbers = bytes.numbers(scratchPool.take(count), count, FINITE);
-    const messages = new Array<WriteReply>(count);
+    const messages = filledArray<WriteReply>(count);
     for (let index = 0; index < count; index++) {
       const type = types[index];
       const outcome: Outcome = type === 2 ? small(numbers[index]!) : type === 1;
@@ -264,7 +265,7 @@ const read: Columns<ReadReplica> = {
     const opSeqs = readIntegers(bytes, count, COUNT);
     const attempts = readIntegers(bytes, count, UINT32);
     const begunAts = readMillis(bytes, count);
-    const messages = new Array<ReadReplica>(count);
+    const messages = filledArray<ReadReplica>(count);
     for (let index = 0; index < count; index++) {
       messages[index] = {
         kind: "read",
@@ -299,7 +300,7 @@ const readReply: Columns<ReadReplicaReply> = {
     const counts = readIntegers(bytes, count, BOOL);
     const clearedVersions = readIntegers(bytes, count, COUNT);
     const entries = readEntries(bytes, count);
-    const messages = new Array<ReadReplicaReply>(count);
+    const messages = filledArray<ReadReplicaReply>(count);
     for (let index = 0; index < count; index++) {
       messages[index] = {
         kind: "readReply",
@@ -323,7 +324,7 @@ const replicate: Columns<Replicate> = {
     writeIds(run, out);
     writeRingIds(run, out);
     write(run, out, (message) => PURPOSE.numbers[message.purpose]);
-    const entries = new Array<Entry>(count);
+    const entries = filledArray<Entry>(count);
     for (let index = 0; index < count; index++) entries[index] = run[index]!.entry;
     writeEntries(entries, out);
     write(run, out, (message) => message.over);
@@ -336,7 +337,7 @@ const replicate: Columns<Replicate> = {
     const entries = readEntries(bytes, count);
     const overs = readIntegers(bytes, count, COUNT);
     const notAfters = readMillis(bytes, count);
-    const messages = new Array<Replicate>(count);
+    const messages = filledArray<Replicate>(count);
     for (let index = 0; index < count; index++) {
       messages[index] = {
         kind: "replicate",
@@ -375,7 +376,7 @@ const decide: Columns<Decide> = {
     const baseOrigins = readIntegers(bytes, count, UINT32);
     const hadValues = readIntegers(bytes, count, BOOL);
     const notAfters = readMillis(bytes, count);
-    const messages = new Array<Decide>(count);
+    const messages = filledArray<Decide>(count);
     for (let index = 0; index < count; index++) {
       messages[index] = {
         kind: "decide",
@@ -412,7 +413,7 @@ const replicated: Columns<ReplicateReply> = {
     const statuses = readIntegers(bytes, count, STATUS.range);
     const counts = readIntegers(bytes, count, BOOL);
     const heldVersions = readIntegers(bytes, count, COUNT);
-    const messages = new Array<ReplicateReply>(count);
+    const messages = filledArray<ReplicateReply>(count);
     for (let index = 0; index < count; index++) {
       messages[index] = {
         kind: "replicated",

@@ -329,6 +329,12 @@ const savedStringMethods: Rule = (file) =>
     ? findAll(file, file.code, /\.\s*(?:charCodeAt|codePointAt|charAt)\b/g, "does not use code-units.ts")
     : [];
 
+/** Forbids arrays with holes in code that runs in the application. `filled-array.ts` gives the reason. */
+const noHoles: Rule = (file) =>
+  /^src\/(?:client|wire)\//.test(file.path)
+    ? findAll(file, file.code, /\bnew Array\b[^(]*\([^()]+\)(?!\s*\.fill)/g, "does not use filledArray")
+    : [];
+
 const opensWithComment: Rule = (file) =>
   /^(?:#!.*\n\s*)?(?:\/\/|\/\*)/.test(file.text) ? [] : [at(file, 0, "does not open with a comment")];
 
@@ -371,6 +377,7 @@ const RULES: readonly Rule[] = [
   ringMath,
   noPrivateGetters,
   savedStringMethods,
+  noHoles,
   namedExports,
   classNames,
   oneBarrel,

@@ -7,6 +7,7 @@
 // An explicit timeout covers the whole call. Otherwise an idle timeout applies: each success extends the
 // deadline of the calls in flight.
 
+import { filledArray } from "../../base/structures/filled-array.ts";
 import { allowManyListeners } from "../../io/time/abort-signals.ts";
 import type { ClientDriver } from "../client-driver.ts";
 import type { CallRequest, GetOptions } from "../state-machine-types.ts";
@@ -142,7 +143,7 @@ class BulkCall {
     this.#plan = plan;
     this.#time = time;
     this.#end = end;
-    this.#results = new Array<CallResult>(plan.count);
+    this.#results = filledArray<CallResult>(plan.count);
   }
 
   launch(): void {
