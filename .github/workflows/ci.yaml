@@ -33,7 +33,7 @@ jobs:
       - run: bash .ci/run ${{ matrix.part }}
         env:
           REPORTS: .tools/reports
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
         with:
           name: reports-${{ matrix.part }}
