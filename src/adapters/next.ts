@@ -14,12 +14,8 @@ import type { Cache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
 import { failureReporter, type ReportFailure } from "./internal/failure-reporter.ts";
 import { type Lifetime, NextBuild, type Page, type PageValue, tagsOf } from "./internal/next-build.ts";
-import {
-  type FoundPage,
-  noteFirstUse,
-  type PrerenderedOptions,
-  PrerenderedPages,
-} from "./internal/next-prerendered.ts";
+import { noteFirstUse, PAGE_TTL_MS } from "./internal/next-build-records.ts";
+import { type FoundPage, type PrerenderedOptions, PrerenderedPages } from "./internal/next-prerendered.ts";
 import { nowMs, ownTags, shortened, TagRecords } from "./internal/next-tags.ts";
 import { boundedTtl } from "./internal/ttl.ts";
 
@@ -190,8 +186,9 @@ function releaseOf(
   { serverDistDir, fs, dev }: PageCacheContext,
 ): Release {
   if (serverDistDir === undefined) return { id: "" };
-  noteFirstUse(cache, options.prefix).catch(options.report);
   const build = new NextBuild(serverDistDir, fs);
+  const usedAt = (build.isRunning && build.renderedAt) || nowMs();
+  noteFirstUse(cache, options.prefix, usedAt).catch(options.report);
   const isServer = fs !== undefined && dev !== true && build.isComplete;
   return isServer
     ? { id: build.id, build, prerendered: new PrerenderedPages(cache, build, options) }
@@ -225,6 +222,7 @@ class PageCacheHandler {
     this.#records = new TagRecords(cache, prefix);
     this.#report = report;
     this.#isRevalidation = release.build?.isRevalidation(context._requestHeaders) ?? false;
+    release.prerendered?.records.maybeMaintain();
   }
 
   async get(key: string, context: object = {}): Promise<Page | null> {
@@ -272,7 +270,9 @@ class PageCacheHandler {
     const prerendered = fetchCache ? undefined : this.#release.prerendered;
     const isReplacement = await prerendered?.isReplacedBy(key, page, context);
     const kept: StoredPage = { lastModified, value: page, cacheControl, tags, isReplacement };
-    const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : undefined;
+    // Only its own build reads a page, so it must not stay for good.
+    const ttlDefault = fetchCache ? undefined : PAGE_TTL_MS;
+    const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : ttlDefault;
     await Promise.all([
       (await this.#cache).set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) }),
       isReplacement ? prerendered?.replace(key) : undefined,

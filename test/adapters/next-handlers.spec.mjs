@@ -1,6 +1,6 @@
 // Calls the Next.js cache handlers directly, to cover cases that an application rarely triggers.
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { tagsManifest } from "next/dist/server/lib/incremental-cache/tags-manifest.external.js";
 import { nodeFs } from "next/dist/server/lib/node-fs-methods.js";
@@ -108,6 +108,20 @@ describe("componentCacheHandler", () => {
     expect(await handler.get("odd", ["half\ud800"])).toBeUndefined();
   });
 
+  test.each([
+    ["café", "caf%C3%A9"],
+    ["caf%C3%A9", "caf%C3%A9"],
+    ["50% 🎉", "50% %F0%9F%8E%89"],
+    ["%E9", "%E9"],
+    ["語".repeat(80), "%E8%AA%9E".repeat(80)],
+  ])("misses after invalidateTags(%j), which Next.js percent-encodes", async (written, encoded) => {
+    await handler.set("encoded", Promise.resolve(entryOf("old", [encoded])));
+
+    await cache.invalidateTags(written);
+
+    expect(await handler.get("encoded", [])).toBeUndefined();
+  });
+
   test("expires the tags that Next.js 15 passes as separate arguments", async () => {
     await handler.set("fifteen", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 1000 }));
 
@@ -152,7 +166,12 @@ describe("pageCacheHandler", () => {
   });
 
   /** Writes a build with the pages "/static", "/periodic" and "/tagged", and returns a handler for it. */
-  function handlerOfBuild(client, deploymentId, { _requestHeaders, ...options } = {}) {
+  function handlerOfBuild(client, deploymentId, { _requestHeaders, tag, ...options } = {}) {
+    return new (pageCacheHandler(client, options))({ ...writeBuild(deploymentId, tag), _requestHeaders });
+  }
+
+  /** Returns the context that Next.js gives the build's handlers. */
+  function writeBuild(deploymentId, tagged = "news") {
     const folder = mkdtempSync(join(import.meta.dirname, "node_modules/.build-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const write = (name, json) => writeFileSync(join(folder, name), JSON.stringify(json));
@@ -163,11 +182,10 @@ describe("pageCacheHandler", () => {
       routes: { "/periodic": { initialRevalidateSeconds: 3600 } },
       preview: { previewModeId: "token" },
     });
-    for (const [page, tag] of Object.entries({ static: "_N_T_/static", periodic: "_N_T_/", tagged: "news" }))
+    for (const [page, tag] of Object.entries({ static: "_N_T_/static", periodic: "_N_T_/", tagged }))
       for (const type of ["html", "json", "meta"])
         write(`server/pages/${page}.${type}`, { headers: { "x-next-cache-tags": tag } });
-    const context = { serverDistDir: join(folder, "server"), fs: nodeFs, _requestHeaders };
-    return new (pageCacheHandler(client, options))(context);
+    return { serverDistDir: join(folder, "server"), fs: nodeFs };
   }
   const isStale = ({ cacheControl }) => cacheControl?.revalidate === 1;
   const staleOf = (handler) =>
@@ -240,6 +258,118 @@ describe("pageCacheHandler", () => {
     expect(await first.get("/tagged", PAGES)).toBeNull();
     expect(await handlerOfBuild(view, "second").get("/tagged", PAGES)).not.toBeNull();
     expect(await first.get("/tagged", PAGES)).toBeNull();
+  });
+
+  const registered = (view) =>
+    vi.waitFor(async () => expect(await view.view("next:built:").size()).toBe(1), 10_000);
+
+  test("misses a built page after invalidateTags of a tag that Next.js percent-encodes", async () => {
+    const view = cache.view("encoded:");
+    const handler = handlerOfBuild(view, undefined, { tag: "caf%C3%A9" });
+    await registered(view);
+
+    await view.invalidateTags("café");
+
+    expect(await handler.get("/tagged", PAGES)).toBeNull();
+  });
+
+  /** Returns a cache that calls the methods of `view`, except for those given. */
+  const overriding = (view, methods) =>
+    new Proxy(view, { get: (_, name) => methods[name] ?? view[name]?.bind(view) });
+
+  test("serves a tagged page before its build is registered, and misses it after invalidateTags", async () => {
+    const view = cache.view("early:");
+    let resume;
+    const paused = new Promise((resolve) => {
+      resume = resolve;
+    });
+    const getEntry = (...args) => paused.then(() => view.getEntry(...args));
+    const handler = handlerOfBuild(overriding(view, { getEntry }));
+
+    expect(await handler.get("/tagged", PAGES)).not.toBeNull();
+    await view.invalidateTags("news");
+    expect(await handler.get("/tagged", PAGES)).toBeNull();
+    resume();
+    await registered(view);
+
+    expect(await handler.get("/tagged", PAGES)).toBeNull();
+  });
+
+  test("misses a built page after revalidateTag when the pinned quota is used up", async () => {
+    const set = () => Promise.reject(Object.assign(new Error("full"), { code: "ERR_FULL" }));
+    const handler = handlerOfBuild(overriding(cache.view("full:"), { set }));
+    expect(isStale(await handler.get("/tagged", PAGES))).toBe(true);
+
+    await handler.revalidateTag("news");
+
+    expect(await handler.get("/tagged", PAGES)).toBeNull();
+  });
+
+  /** Dates a build's files as a copy would that is made a minute from now. */
+  function copyLater({ serverDistDir }) {
+    const later = new Date(Date.now() + 60_000);
+    for (const file of ["pages/static.html", "../prerender-manifest.json"])
+      utimesSync(join(serverDistDir, file), later, later);
+  }
+
+  test("misses a page that was revalidated between its build and the copy of its files", async () => {
+    const [view, context] = [cache.view("copied:"), writeBuild()];
+    vi.stubEnv("NEXT_PHASE", "phase-production-build");
+    const building = new (pageCacheHandler(view))(context);
+    vi.unstubAllEnvs();
+    await vi.waitFor(async () => expect(await view.has("next:since")).toBe(true), 10_000);
+    await building.revalidateTag("_N_T_/static");
+
+    copyLater(context);
+
+    const handler = new (pageCacheHandler(view))(context);
+    expect(await handler.get("/static", PAGES)).toBeNull();
+    expect(isStale(await handler.get("/tagged", PAGES))).toBe(false);
+  });
+
+  test("misses a revalidated page on a later copy of a build that ran without the handler", async () => {
+    const [view, copy] = [cache.view("unstamped:"), writeBuild()];
+    const first = handlerOfBuild(view);
+    await registered(view);
+    await first.revalidateTag("_N_T_/static");
+
+    copyLater(copy);
+
+    expect(await new (pageCacheHandler(view))(copy).get("/static", PAGES)).toBeNull();
+  });
+
+  test("lets all entries of a build expire, and renews its records while it is served", async () => {
+    const view = cache.view("expiring:");
+    const [Handler, context] = [pageCacheHandler(view), writeBuild()];
+    const handler = new Handler(context);
+    await handler.get("/tagged", PAGES);
+    await registered(view);
+    await handler.set("/static", { ...PAGES, html: "edited" });
+    await view.set("next:built-tag:of an old build", 1, "1h");
+    await view.set("next:replaced:/before this build", 1, "1h");
+    const daysLeft = async () => {
+      const days = {};
+      for await (const key of view.keys()) {
+        const { expiresAt = Number.POSITIVE_INFINITY } = await view.getEntry(key, { read: "quorum" });
+        // A request writes this record only if it comes before the registration.
+        if (!key.includes("served-tag")) days[key] = Math.round((expiresAt - Date.now()) / 86_400_000);
+      }
+      return days;
+    };
+    const records = { "next:built:1:": 7, "next:built-tag:news": 8, "next:replaced:/static": 30 };
+    const expected = {
+      ...{ ...records, "next:page:1:/static": 30, "next:since": Number.POSITIVE_INFINITY },
+      ...{ "next:built-tag:of an old build": 0, "next:replaced:/before this build": 0 },
+    };
+    expect(await daysLeft()).toEqual(expected);
+
+    for (const key of Object.keys(records)) await view.touch(key, "1h");
+    const clock = vi.spyOn(performance, "now");
+    onTestFinished(() => clock.mockRestore());
+    clock.mockImplementation(() => process.uptime() * 1000 + 8 * 86_400_000);
+    new Handler(context);
+
+    await vi.waitFor(async () => expect(await daysLeft()).toEqual(expected), 10_000);
   });
 
   test("misses a prerendered page that another server replaced, after an eviction or in an emptied cache", async () => {

@@ -125,6 +125,7 @@ describe("Next.js", () => {
   test("serves a page with tags as built until invalidateTags", async () => {
     const built = stampIn(readFileSync(join(app, ".next/server/app/index.html"), "utf8"));
     expect([await stampAt(one), await stampAt(two)]).toEqual([built, built]);
+    expect(Number(readFileSync(join(app, ".next/server/app/ringhold-built.txt"), "utf8"))).toBeGreaterThan(0);
 
     await cache.invalidateTags("stamp");
 

@@ -5,6 +5,8 @@ import { readFileSync, statSync } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { readBuildTime, writeBuildTime } from "./next-build-time.ts";
+import { nowMs } from "./next-tags.ts";
 
 /** Next.js' default cache handler. It reads the files, whose layout changes between minor versions. */
 const FILE_CACHE = "next/dist/server/lib/incremental-cache/file-system-cache.js";
@@ -60,6 +62,10 @@ export class NextBuild {
   /** Names the build in keys, with a trailing colon: a page works only with the scripts of its build. */
   readonly id: string;
   readonly folder: string;
+  /** Whether this process is a part of `next build`, which creates cache handlers too. */
+  readonly isRunning = process.env.NEXT_PHASE === "phase-production-build";
+  /** When the build began to render pages, in Unix milliseconds, if it ran with the page handler. */
+  readonly renderedAt: number | undefined;
   readonly #files: FileCache | undefined;
   readonly #lifetimes: Map<string, Lifetime> | undefined;
   #manifest: Manifest | undefined;
@@ -73,23 +79,24 @@ export class NextBuild {
     };
     const parts = new Set([this.#text("BUILD_ID"), config?.deploymentId, process.env.NEXT_DEPLOYMENT_ID]);
     this.id = [...parts].map((part) => (part ? `${part}:` : "")).join("");
+    if (this.isRunning) writeBuildTime(serverDistDir, nowMs());
+    this.renderedAt = readBuildTime(serverDistDir);
     this.#files = fs === undefined ? undefined : openFileCache(serverDistDir, fs);
     this.#lifetimes = openLifetimes(serverDistDir);
   }
 
-  /** False while `next build` runs, which creates cache handlers too. */
   get isComplete(): boolean {
-    return this.#text("BUILD_ID") !== undefined && process.env.NEXT_PHASE !== "phase-production-build";
+    return this.#text("BUILD_ID") !== undefined && !this.isRunning;
   }
 
-  /** When the build ended, in Unix milliseconds. */
+  /** The time of the build in Unix milliseconds. Without {@link renderedAt}, it may be that of a later copy. */
   get builtAt(): number {
-    return statSync(join(this.folder, "..", MANIFEST)).mtimeMs;
+    return this.renderedAt ?? statSync(join(this.folder, "..", MANIFEST)).mtimeMs;
   }
 
   async page(key: string, context: object): Promise<Page | undefined> {
     const page = await this.#files?.get(key, context);
-    return page ? { ...page, lastModified: page.lastModified % POSTDATED_MS } : undefined;
+    return page ? { ...page, lastModified: this.renderedAt ?? page.lastModified % POSTDATED_MS } : undefined;
   }
 
   /** Returns the page's `revalidate` period, or Infinity. */

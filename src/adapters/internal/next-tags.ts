@@ -11,7 +11,12 @@ const KEY_CHARACTERS_MAX = 200;
 /** Ringhold's limit on the tags of an entry. The revalidation times of further ones are still checked. */
 const TAGS_MAX = 64;
 
+/** Next.js derives tags with this prefix from each page's path. */
+const IMPLICIT_TAG = "_N_T_";
+
 const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
+/** What Next.js 16 makes of the characters in a tag that an HTTP header cannot hold: controls and non-ASCII. */
+const ENCODED = /(?:%(?:0[0-8A-F]|1[\dA-F]|7F|[89A-F][\dA-F]))+/g;
 
 /** The last revalidation of one tag. All fields are Unix times in milliseconds. */
 interface TagRecord {
@@ -95,9 +100,27 @@ export function shortened(key: string): string {
   return isUsable ? key : createHash("sha256").update(key, encoding).digest("hex");
 }
 
-/** Returns those Next.js tags that can be stored as Ringhold tags, which are limited in size and number. */
+/**
+ * Returns the Ringhold tags for these Next.js tags, as far as the limits on size and number allow: first as
+ * the application wrote them, and then as Next.js encoded them.
+ */
 export function ownTags(tags: readonly string[]): readonly string[] {
-  return tags.filter(isClusterTag).slice(0, TAGS_MAX);
+  return [...new Set([...tags.map(decodedTag), ...tags])].filter(isClusterTag).slice(0, TAGS_MAX);
+}
+
+/** Returns the tags that the application chose, and may pass to `invalidateTags`. */
+export function explicitTags(tags: readonly string[]): readonly string[] {
+  return tags.filter((tag) => !tag.startsWith(IMPLICIT_TAG) && isClusterTag(decodedTag(tag)));
+}
+
+/** Returns a tag as the application wrote it. */
+export function decodedTag(tag: string): string {
+  try {
+    return tag.replace(ENCODED, (run) => decodeURIComponent(run));
+  } catch {
+    // It is not UTF-8, so the application wrote these percent signs.
+    return tag;
+  }
 }
 
 /** Returns a cutoff time: entries with this tag that were created before it have expired. */
