@@ -2,6 +2,7 @@
 
 import type { Cache } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
+import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 
 export interface ApolloCacheOptions {
   /** Key prefix. @default "apollo:" */
@@ -29,7 +30,7 @@ export class ApolloCache {
 
   /** @param options `ttl` in seconds; without it the value stays until it is evicted. */
   set(key: string, value: string, { ttl }: { ttl?: number | null } = {}): Promise<void> {
-    return this.#values.set({ key, value, ttl: typeof ttl === "number" ? ttl * 1000 : undefined });
+    return this.#values.set({ key, value, ttl: ttl === 0 ? 0 : libraryTtl(ttl, SECONDS) });
   }
 
   delete(key: string): Promise<boolean> {

@@ -3,6 +3,7 @@
 import type { Cache } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { warnUnlessView } from "./internal/prefix-warning.ts";
+import { libraryTtl, MILLISECONDS } from "./internal/ttl.ts";
 
 export interface RingholdDriverOptions {
   readonly cache: Cache;
@@ -54,13 +55,18 @@ class RingholdDriver {
     return this.#store.get<string>(this.#prefix + key);
   }
 
+  /** Only the early releases of bentocache 1 call this. */
+  has(key: string): Promise<boolean> {
+    return this.#store.has(this.#prefix + key);
+  }
+
   pull(key: string): Promise<string | undefined> {
     return this.#store.take<string>(this.#prefix + key);
   }
 
   /** @param ttl Milliseconds. In bentocache, 0 means that no TTL is given. */
   async set(key: string, value: string, ttl?: number): Promise<boolean> {
-    await this.#store.set({ key: this.#prefix + key, value, ttl: ttl || undefined });
+    await this.#store.set({ key: this.#prefix + key, value, ttl: libraryTtl(ttl, MILLISECONDS) });
     return true;
   }
 

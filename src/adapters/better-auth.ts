@@ -1,14 +1,21 @@
 // Secondary storage for Better Auth: sessions, verification tokens and rate limit counters. Anonymous
 // visitors can create any number of tokens and counters, so those are not pinned, and cannot use up the
-// sessions' quota.
+// sessions' quota. Only a new session fails when that quota is used up: ending sessions must always work.
 
 import { LRUCache } from "lru-cache";
 import type { Cache } from "../index.ts";
+import { failureReporter } from "./internal/failure-reporter.ts";
 import { Counters } from "./internal/fixed-window-counters.ts";
-import { LibraryStore } from "./internal/key-value-store.ts";
+import { isFull, LibraryStore } from "./internal/key-value-store.ts";
 
 /** The rate limiter's keys are `ADDRESS|PATH`. */
 const RATE_LIMIT_SEPARATOR = "|";
+/** Begins the key that Better Auth writes before it deletes a user's sessions. */
+const REVOCATION = "revoked-sessions-before-";
+/** Begins the value of a session. Plugins store other values, such as API keys, which must stay pinned. */
+const SESSION = '{"session":';
+/** The first version that counts requests with `increment`. */
+const VERSION_MIN = "1.6.17";
 /** Total length of the keys that a process counts while the cache fails. The least recent are forgotten. */
 const LOCAL_CHARACTERS_MAX = 1_000_000;
 
@@ -27,7 +34,7 @@ export interface SecondaryStorage {
 }
 
 /**
- * A `secondaryStorage` for Better Auth. Sessions are pinned, and bypass the near cache.
+ * A `secondaryStorage` for Better Auth 1.6.17 or later. Sessions are pinned, and bypass the near cache.
  *
  * @example
  * ```ts
@@ -43,12 +50,22 @@ export function secondaryStorage(
   const sessions = new LibraryStore(cache, prefix, { pinned: true });
   const counters = new Counters(evictable);
   const local = new LRUCache<string, number>({ maxSize: LOCAL_CHARACTERS_MAX, noUpdateTTL: true });
+  const reportOutdated = failureReporter(`Upgrade Better Auth to ${VERSION_MIN} or later`);
   return {
     get: async (key) => (await store.get(key)) ?? null,
     getAndDelete: async (key) => (await store.take(key)) ?? null,
-    set(key, value, ttl) {
-      const target = key.startsWith("verification:") ? store : sessions;
-      return target.set({ key, value, ttl: ttl ? ttl * 1000 : Number.POSITIVE_INFINITY });
+    async set(key, value, ttl) {
+      const entry = { key, value, ttl: ttl ? ttl * 1000 : Number.POSITIVE_INFINITY };
+      if (key.startsWith("verification:")) await store.set(entry);
+      else if (key.startsWith(REVOCATION))
+        await sessions
+          .set(entry)
+          .catch((error) => (isFull(error) ? store.set(entry) : Promise.reject(error)));
+      else if (value.startsWith(SESSION)) await sessions.saveSession(entry);
+      else if (key.includes(RATE_LIMIT_SEPARATOR) && value.includes('"lastRequest":')) {
+        reportOutdated("its rate limiter can end the process while the cache is down");
+        await store.set(entry);
+      } else await sessions.set(entry);
     },
     async increment(key, ttl) {
       const windowMs = Math.max(1, ttl * 1000);

@@ -95,7 +95,9 @@ export function queryCache(
 
 function ttlOf({ ex, px, exat, pxat }: QueryExpiry): number | undefined {
   const expiresAt = pxat ?? (exat && exat * 1000);
-  return px ?? (ex && ex * 1000) ?? (expiresAt && expiresAt - Date.now());
+  const ttlMs = px ?? (ex && ex * 1000) ?? (expiresAt && expiresAt - Date.now());
+  // Redis takes numbers as text too.
+  return ttlMs && Number(ttlMs);
 }
 
 /** Returns the names that Drizzle may have given to a table: only for PostgreSQL does it add the schema. */

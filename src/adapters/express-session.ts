@@ -5,19 +5,25 @@ import { type SessionData, Store } from "express-session";
 import { type Cache, type CacheEntry, CacheError, type ReadOptions, type Ttl } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { SessionRenewals } from "./internal/session-renewals.ts";
+import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 
 /** Attempts of `compareAndSet`, after which it fails. Each retry means that another request has saved. */
 const ATTEMPTS_MAX = 100;
+const TTL_DEFAULT = "1d";
 
 export interface RingholdStoreOptions {
   readonly cache: Cache;
   /** Key prefix. @default "sess:" */
   readonly prefix?: string | undefined;
-  /** TTL of sessions whose cookie has no expiry date. @default "1d" */
-  readonly ttl?: Ttl | undefined;
+  /**
+   * TTL of sessions whose cookie has no expiry date: milliseconds, or text such as "12h". As in connect-redis,
+   * text without a unit is seconds, and a function returns the seconds of every session.
+   * @default "1d"
+   */
+  readonly ttl?: Ttl | ((session: SessionData) => number) | undefined;
   /**
    * If true, sessions are never evicted to free memory. When pinned entries fill half of a node's memory,
-   * saving a new session fails with ERR_FULL.
+   * saving a new session fails with ERR_FULL, and a session that grows is stored unpinned.
    * @default false
    */
   readonly pinned?: boolean | undefined;
@@ -49,12 +55,12 @@ export class RingholdStore extends Store {
   readonly #view: Cache;
   readonly #sessions: LibraryStore;
   readonly #renewals: SessionRenewals;
-  readonly #ttl: Ttl;
+  readonly #ttl: Ttl | ((session: SessionData) => number);
 
   constructor({
     cache,
     prefix = "sess:",
-    ttl = "1d",
+    ttl = TTL_DEFAULT,
     pinned,
     touchAfter,
     near = false,
@@ -63,7 +69,7 @@ export class RingholdStore extends Store {
     this.#view = cache.view(prefix);
     this.#sessions = new LibraryStore(cache, prefix, { pinned, near });
     this.#renewals = new SessionRenewals(touchAfter);
-    this.#ttl = ttl;
+    this.#ttl = (typeof ttl === "string" ? libraryTtl(ttl, SECONDS) : ttl) || TTL_DEFAULT;
   }
 
   get(id: string, done: Done<SessionData | null>): void {
@@ -75,7 +81,11 @@ export class RingholdStore extends Store {
 
   set(id: string, session: SessionData, done?: Done): void {
     this.#renewals.forget(id);
-    answer(this.#sessions.set({ key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) }), done);
+    const entry = { key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) };
+    answer(
+      this.#sessions.saveSession(entry).then(() => undefined),
+      done,
+    );
   }
 
   /**
@@ -143,7 +153,8 @@ export class RingholdStore extends Store {
       // Of concurrent saves the last wins, so this one can count as overwritten. Otherwise n parallel
       // requests of one browser would need n rounds.
       const isOverwritten = previous !== undefined && (held.value !== previous || held.value === entry.value);
-      if ((keepsGeneration && isOverwritten) || (await this.#sessions.replace(entry, held.version))) return;
+      if ((keepsGeneration && isOverwritten) || (await this.#sessions.saveSession(entry, held.version)))
+        return;
       if (read !== undefined) previous = held.value;
     }
     throw new CacheError("ERR_CONFLICT", "Cannot save the session: other requests keep changing it", {
@@ -161,8 +172,9 @@ export class RingholdStore extends Store {
   }
 
   /** Returns the time until the cookie expires (0 if it has), or the default TTL if it has no expiry date. */
-  #ttlOf({ cookie }: SessionData): Ttl {
-    const { expires } = cookie;
+  #ttlOf(session: SessionData): Ttl {
+    if (typeof this.#ttl === "function") return this.#ttl(session) * SECONDS;
+    const { expires } = session.cookie;
     if (expires === undefined || expires === null) return this.#ttl;
     return Math.max(0, new Date(expires).getTime() - Date.now());
   }

@@ -14,6 +14,7 @@ import type { Cache } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { isView } from "./internal/long-key-hashing.ts";
 import { warnUnlessView } from "./internal/prefix-warning.ts";
+import { libraryTtl, MILLISECONDS } from "./internal/ttl.ts";
 
 /** Concurrency limit for the per-key calls of `hasMany` and `deleteMany`. Each call has its own timeout. */
 const CALLS_MAX = 100;
@@ -74,7 +75,7 @@ export class KeyvRinghold extends EventEmitter {
   }
 
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    await this.#store.set({ key: this.#fullKey(key), value, ttl });
+    await this.#store.set({ key: this.#fullKey(key), value, ttl: libraryTtl(ttl, MILLISECONDS) });
     return true;
   }
 
@@ -82,7 +83,13 @@ export class KeyvRinghold extends EventEmitter {
   setMany(entries: KeyvRingholdEntry[]): Promise<void>;
   setMany(entries: KeyvRingholdEntry[]): Promise<boolean[]>;
   async setMany(entries: KeyvRingholdEntry[]): Promise<unknown> {
-    await this.#store.setMany(entries.map((entry) => ({ ...entry, key: this.#fullKey(entry.key) })));
+    await this.#store.setMany(
+      entries.map(({ key, value, ttl }) => ({
+        key: this.#fullKey(key),
+        value,
+        ttl: libraryTtl(ttl, MILLISECONDS),
+      })),
+    );
     return entries.map(() => true);
   }
 

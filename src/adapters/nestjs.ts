@@ -54,7 +54,7 @@ export class RingholdThrottlerStorage {
     const name = `${throttlerName}:${key}`;
     try {
       const blocks = blockDuration > 0;
-      let window = await this.#counters.hit(name, { limit: blocks ? BLOCKED : limit, windowMs: ttl });
+      let window = await this.#counters.hit(name, { limit: blocks ? BLOCKED : Number(limit), windowMs: ttl });
       if (blocks && window.count > limit && window.count <= BLOCKED)
         window = await this.#counters.set(name, { count: BLOCKED + 1, windowMs: blockDuration });
       const timeToExpire = Math.ceil(msLeft(window) / 1000);

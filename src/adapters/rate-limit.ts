@@ -253,15 +253,15 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
       this.#counters = new Counters(options.storeClient as Cache);
     }
 
-    _getRateLimiterRes(_key: string, changed: number, window: Window): object {
+    _getRateLimiterRes(_key: string, changed: number | string, window: Window): object {
       const remaining = Math.max(0, this.points - window.count);
       const ms = window.endsAt === 0 ? -1 : msLeft(window);
-      return new library.RateLimiterRes(remaining, ms, window.count, window.count === changed);
+      return new library.RateLimiterRes(remaining, ms, window.count, window.count === Number(changed));
     }
 
-    _upsert(key: string, points: number, windowMs: number, isForced: boolean): Promise<Window> {
-      if (isForced) return this.#counters.set(key, { count: points, windowMs });
-      return this.#counters.add(key, { by: points, windowMs });
+    _upsert(key: string, points: number | string, windowMs: number, isForced: boolean): Promise<Window> {
+      if (isForced) return this.#counters.set(key, { count: Number(points), windowMs });
+      return this.#counters.add(key, { by: Number(points), windowMs });
     }
 
     async _get(key: string): Promise<Window | null> {

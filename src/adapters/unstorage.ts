@@ -1,10 +1,11 @@
 // Driver for unstorage, the storage layer of Nitro and Nuxt. These frameworks load a driver as a module's
 // default export. Their configuration holds plain data, not a client object, so the driver can open one.
 
-import { type Cache, type CreateCacheOptions, connect, createCache } from "../index.ts";
+import { type Cache, type CreateCacheOptions, connect, createCache, type Ttl } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { warnUnlessView } from "./internal/prefix-warning.ts";
+import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 
 export interface RingholdDriverOptions {
   /** An open cache. Without this and `url`, the driver calls `createCache`, and needs a `base`. */
@@ -63,10 +64,8 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
     store ??= new LibraryStore(cache, asPrefix(base));
     return store;
   };
-  const ttlOf = (...given: readonly (ItemOptions | undefined)[]): number | undefined => {
-    const seconds = given.find((one) => one?.ttl !== undefined)?.ttl ?? options.ttl;
-    return seconds ? seconds * 1000 : undefined;
-  };
+  const ttlOf = (...given: readonly (ItemOptions | undefined)[]): Ttl | undefined =>
+    libraryTtl(given.find((one) => one?.ttl !== undefined)?.ttl ?? options.ttl, SECONDS);
   const getItem = async (key: string) => (await (await items()).get<string>(key)) ?? null;
   const getItemRaw = async (key: string): Promise<unknown> =>
     asBuffer(await (await items()).get(key)) ?? null;

@@ -2,7 +2,7 @@
 
 import { promisify } from "node:util";
 import * as flexible from "rate-limiter-flexible";
-import { connect, startNode } from "ringhold";
+import { connect } from "ringhold";
 import { ApolloCache } from "ringhold/apollo";
 import { ringholdDriver } from "ringhold/bentocache";
 import { RingholdStore } from "ringhold/express-session";
@@ -10,7 +10,8 @@ import { KeyvRinghold } from "ringhold/keyv";
 import { pageCacheHandler } from "ringhold/next";
 import { fastifyStore, flexibleLimiter, RateLimitStore } from "ringhold/rate-limit";
 import unstorageDriver from "ringhold/unstorage";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
+import { fillPinnedQuota, smallCache } from "./support.mjs";
 
 const root = await connect(process.env.RINGHOLD_URL);
 afterAll(() => root.close());
@@ -40,10 +41,7 @@ test.each([
 });
 
 test("Pinned sessions outlive unpinned ones in a full node, and fail with ERR_FULL at half of it", async () => {
-  const node = await startNode({ listen: "127.0.0.1:0", memory: "16mb" });
-  onTestFinished(() => node.stop());
-  const cache = await connect(node.url, { timeout: 10_000 });
-  onTestFinished(() => cache.close());
+  const cache = await smallCache();
   const [pinned, plain] = [true, false].map(
     (pinned) => new RingholdStore({ cache, prefix: `${pinned}:`, pinned }),
   );
@@ -65,3 +63,24 @@ test("Pinned sessions outlive unpinned ones in a full node, and fail with ERR_FU
   };
   await expect(fill()).rejects.toMatchObject({ code: "ERR_FULL" });
 });
+
+test.each([
+  ["set", (store, session) => call(store, "set", "ada", session)],
+  ["compareAndSet", (store, session) => call(store, "compareAndSet", "ada", "ada", session)],
+])(
+  "A session store's %s saves a logout that grows the session when the quota is used up",
+  async (_, save) => {
+    const cache = await smallCache();
+    const store = new RingholdStore({ cache, pinned: true });
+    await call(store, "set", "ada", { cookie: {}, user: 1 });
+    await fillPinnedQuota(cache);
+    const loggedOut = { cookie: {}, user: null, flash: "You have logged out. ".repeat(20) };
+
+    await expect(call(store, "set", "new", loggedOut)).rejects.toMatchObject({ code: "ERR_FULL" });
+    await save(store, loggedOut);
+
+    expect(await call(store, "all")).toEqual([{ ...loggedOut, id: "ada" }]);
+    await call(store, "destroy", "ada");
+    expect(await call(store, "get", "ada")).toBeNull();
+  },
+);

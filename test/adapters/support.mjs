@@ -4,7 +4,8 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { startNode } from "ringhold";
+import { connect, startNode } from "ringhold";
+import { onTestFinished } from "vitest";
 
 /** Whether this run tests the previous major versions of the libraries (see vitest.config.mjs). */
 export const isPrevious = process.env.LIBRARIES !== undefined;
@@ -32,6 +33,24 @@ export async function downUrl() {
   const node = await startNode({ listen: "127.0.0.1:0" });
   await node.stop();
   return node.url;
+}
+
+/** Connects to a node with little memory, which stops when the test ends. */
+export async function smallCache() {
+  const node = await startNode({ listen: "127.0.0.1:0", memory: "16mb" });
+  onTestFinished(() => node.stop());
+  const cache = await connect(node.url, { timeout: 10_000 });
+  onTestFinished(() => cache.close());
+  return cache;
+}
+
+/** Stores pinned entries until not even an empty one fits. */
+export async function fillPinnedQuota(cache) {
+  let count = 0;
+  for (const size of [65_536, 4096, 256, 0]) {
+    const store = () => cache.set(`f${count++}`, "x".repeat(size), { pinned: true });
+    while (await store().catch((error) => (error.code === "ERR_FULL" ? false : Promise.reject(error))));
+  }
 }
 
 /** Distinct keys that an adapter cannot store as they are. Most differ only in their last character. */

@@ -96,7 +96,8 @@ export function msLeft({ endsAt }: Window): number {
 }
 
 function ttlOf(windowMs: number): number {
-  return windowMs > 0 ? boundedTtl(windowMs) : Number.POSITIVE_INFINITY;
+  // Libraries pass on a number that was configured as text, which Redis takes.
+  return windowMs > 0 ? boundedTtl(Number(windowMs)) : Number.POSITIVE_INFINITY;
 }
 
 function newEnd(windowMs: number): number {

@@ -67,12 +67,21 @@ export class LibraryStore {
     else await this.#cache.set(key, value, { ttl }).catch(this.#fail);
   }
 
-  /** Replaces the entry if it still has this version, and returns whether it did. */
-  replace(entry: StoreEntry, ifVersion: number): Promise<boolean> {
+  /**
+   * Stores a session, only over this version if one is given, and returns whether it did. If an existing
+   * session outgrows the pinned quota, it is stored unpinned: the change may be a logout or a ban, and an
+   * eviction does less harm than keeping the old session.
+   */
+  async saveSession(entry: StoreEntry, ifVersion?: number): Promise<boolean> {
     const { key, value, ttl } = this.#storedForm(entry);
-    return hasPassed(ttl)
-      ? this.#cache.delete(key, { ifVersion })
-      : this.#cache.set(key, value, { ttl, ifVersion });
+    if (hasPassed(ttl)) return this.#cache.delete(key, { ifVersion }).catch(this.#fail);
+    const unpin = async (error: unknown): Promise<boolean> => {
+      if (!isFull(error)) throw error;
+      if (ifVersion !== undefined) return this.#cache.set(key, value, { ttl, pinned: false, ifVersion });
+      if (await this.#cache.set(key, value, { ttl, pinned: false, ifPresent: true })) return true;
+      throw error;
+    };
+    return this.#cache.set(key, value, { ttl, ifVersion }).catch(unpin).catch(this.#fail);
   }
 
   /** If a key occurs twice, its last entry wins. */
@@ -189,6 +198,10 @@ export class LibraryStore {
   #nameOf(key: string): string {
     return nameOf(this.#cache, key);
   }
+}
+
+export function isFull(error: unknown): boolean {
+  return error instanceof Error && "code" in error && error.code === "ERR_FULL";
 }
 
 function hasPassed(ttl: Ttl | undefined): boolean {

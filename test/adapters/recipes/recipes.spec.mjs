@@ -9,6 +9,7 @@ import { serve } from "@hono/node-server";
 import { ThrottlerStorageService } from "@nestjs/throttler";
 import { betterAuth } from "better-auth";
 import { getMigrations } from "better-auth/db/migration";
+import { admin } from "better-auth/plugins";
 import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { connect } from "ringhold";
@@ -16,9 +17,9 @@ import { secondaryStorage } from "ringhold/better-auth";
 import { RingholdThrottlerStorage } from "ringhold/nestjs";
 import initSqlJs from "sql.js";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { cluster, downUrl } from "../support.mjs";
+import { cluster, downUrl, fillPinnedQuota, smallCache } from "../support.mjs";
 import { hasPostgres, startPostgres } from "./databases.mjs";
-import { devDependencies } from "./package.json";
+import { devDependencies, oldest } from "./package.json";
 
 const root = join(import.meta.dirname, "../../..");
 const folder = join(import.meta.dirname, ".manual");
@@ -230,6 +231,57 @@ test("Better Auth pins sessions, and nothing that an anonymous visitor creates",
     );
 
   expect(kinds).toEqual(new Set(["session true", "verification false", "sign-up false", "reset false"]));
+});
+
+const BAN_REASON = "A reason that makes each session longer. ".repeat(10);
+
+test.each([
+  ["signOut", (api, { other }) => api.signOut(other)],
+  ["revokeSessions", (api, { own }) => api.revokeSessions(own)],
+  ["revokeOtherSessions", (api, { own }) => api.revokeOtherSessions(own)],
+  ["banUser", (api, { boss, userId }) => api.banUser({ ...boss, body: { userId, banReason: BAN_REASON } })],
+])("Better Auth's %s ends a session when the pinned quota is used up", async (_, end) => {
+  const small = await smallCache();
+  const { api } = betterAuth({
+    baseURL: "http://localhost",
+    secondaryStorage: secondaryStorage(small),
+    emailAndPassword: { enabled: true, password: { hash: async () => "hash", verify: async () => true } },
+    plugins: [admin({ defaultRole: "admin" })],
+  });
+  const signIn = async (how, name) => {
+    const body = { name, email: `${name}@example.com`, password: "a long password" };
+    const { headers } = await how({ body, returnHeaders: true });
+    return { headers: new Headers({ cookie: headers.getSetCookie()[0].split(";")[0] }) };
+  };
+  const [boss, own] = [await signIn(api.signUpEmail, "boss"), await signIn(api.signUpEmail, "ada")];
+  const other = await signIn(api.signInEmail, "ada");
+  const { user } = await api.getSession(other);
+  await fillPinnedQuota(small);
+  await expect(signIn(api.signUpEmail, "new")).rejects.toThrow();
+
+  await end(api, { boss, own, other, userId: user.id });
+
+  expect(await api.getSession(other)).toBeNull();
+});
+
+test("secondaryStorage names the oldest Better Auth, and pins nothing, when an older one stores a count", async () => {
+  const warned = once(process, "warning");
+
+  await secondaryStorage(cache).set("192.0.2.1|/ok", '{"key":"192.0.2.1|/ok","count":1,"lastRequest":1}', 10);
+
+  expect((await warned)[0].message).toContain(`Better Auth to ${oldest["better-auth"]} or later`);
+  expect((await cache.getEntry("auth:192.0.2.1|/ok")).pinned).toBeUndefined();
+});
+
+test.each([
+  ["window", 5],
+  ["block", 0],
+])("RingholdThrottlerStorage takes the duration of a %s as text", async (key, limit) => {
+  const storage = new RingholdThrottlerStorage(cache);
+
+  const { timeToExpire } = await storage.increment(key, "600000", `${limit}`, "600000", "text");
+
+  expect(Math.round(timeToExpire / 60)).toBe(10);
 });
 
 test("Better Auth limits requests by itself, and accepts no DPoP proof, while the cache is down", async () => {
