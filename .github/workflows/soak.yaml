@@ -1,4 +1,5 @@
-# What is too long for CI: simulator seeds that have never run, the soak tier, and the smoke test under Wine.
+# What is too long for CI: simulator seeds that have never run, the soak tier, old libraries, and the smoke test
+# under Wine.
 name: Soak
 
 on:
@@ -46,6 +47,21 @@ jobs:
       - name: Test the adapters with the preceding major versions of their libraries
         if: ${{ !cancelled() }}
         run: npm run test:adapters -- --project previous
+
+  oldest:
+    name: Adapters with the oldest versions that the manual names
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - run: sudo apt-get update && sudo apt-get install -y postgresql mariadb-server-core
+      - run: npm ci
+      - run: npm run test:adapters -- --oldest
 
   wine:
     name: Smoke test under Wine

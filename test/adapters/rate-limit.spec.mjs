@@ -76,7 +76,8 @@ async function newFastify(prefix, options) {
   await app.register(fastifyRateLimit, { max: 1, timeWindow: 100_000, store, ...options });
   app.get("/", () => "hello");
   app.get("/own", { config: { rateLimit: { max: 1 } } }, () => "hello");
-  const limit = app.createRateLimit();
+  // Added in version 10.3.
+  const limit = app.createRateLimit?.();
   for (const [path, call] of [
     ["/refund", { refund: true }],
     ["/peek", { increment: false }],

@@ -2,7 +2,8 @@
 # Adapters of the package, and programs written for Redis at the nodes' Redis servers, against a cluster of three nodes.
 # Installs the libraries first, the current major versions beside this file and the preceding ones in previous/: they
 # are no dependencies of the project. Arguments go to vitest: `keyv` for those files, `--project current` for one version.
-# `--install` only installs the libraries, and needs no build.
+# `--install` only installs the libraries, and needs no build. `--oldest` tests the versions that each package.json lists
+# under "oldest", which are those that the manual names. Either must be the first argument.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -13,6 +14,14 @@ for folder in "$here" "$here/previous" "$here/recipes"; do
   fi
 done
 [ "${1:-}" != --install ] || exit 0
+if [ "${1:-}" = --oldest ]; then
+  shift
+  for folder in "$here" "$here/previous" "$here/recipes"; do
+    # --force: an old library may not allow the pinned versions of its peers. The next run restores the pins.
+    (cd "$folder" && node -p 'Object.entries(require("./package.json").oldest).map((pair) => pair.join("@")).join(" ")' |
+      xargs npm install --no-save --force --ignore-scripts --no-audit --no-fund && rm node_modules/.package-lock.json)
+  done
+fi
 [ -f "$root/dist/src/adapters/express-session.js" ] || (cd "$root" && npm run build)
 for folder in "$here" "$here/previous"; do
   installed="$folder/node_modules/ringhold"
