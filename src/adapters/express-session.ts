@@ -16,8 +16,8 @@ export interface RingholdStoreOptions {
   /** Key prefix. @default "sess:" */
   readonly prefix?: string | undefined;
   /**
-   * TTL of sessions whose cookie has no expiry date: milliseconds, or text such as "12h". As in connect-redis,
-   * text without a unit is seconds, and a function returns the seconds of every session.
+   * TTL of sessions whose cookie has no expiry date: milliseconds, or text such as "12h". As in
+   * connect-redis, text without a unit is seconds, and a function returns the seconds of every session.
    * @default "1d"
    */
   readonly ttl?: Ttl | ((session: SessionData) => number) | undefined;

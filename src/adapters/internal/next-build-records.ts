@@ -1,10 +1,10 @@
-// The pinned entries that tell whether a page of `next build` is outdated. A miss cannot tell, because a newer
-// page may have been evicted, invalidated or lost.
+// The pinned entries that tell whether a page of `next build` is outdated. A miss cannot tell, because a
+// newer page may have been evicted, invalidated or lost.
 //
 //   since              when the application first used this cache
 //   built-tag:TAG      when this entry was written; it has the tag, so that `cache.invalidateTags` removes it
-//   built:ID           the build's `Registration`, written in the background after the entries of all its tags
-//   served-tag:ID:TAG  what a request found in `built-tag:TAG` before that; the registration may write a new one
+//   built:ID           the build's `Registration`, written in the background after its tags' entries
+//   served-tag:ID:TAG  what a request found in `built-tag:TAG` before that, which registering may replace
 //   replaced:PAGE      when a prerendered page was last replaced by a different rendering
 //
 // All but `since` expire, and servers renew those of their build once a day. The registration expires first,
@@ -90,7 +90,7 @@ export class BuildRecords {
     await (await this.#cache).set(this.#replacedKey(key), nowMs(), { pinned: true, ttl: PAGE_TTL_MS });
   }
 
-  /** Registers the build or renews its records, in the background, if that is due. Call it for each request. */
+  /** Registers the build or renews its records in the background, if due. Call it for each request. */
   maybeMaintain(): void {
     if (nowMs() < this.#maintainAt) return;
     this.#maintainAt = Number.POSITIVE_INFINITY;
@@ -143,7 +143,7 @@ export class BuildRecords {
     return nowMs() - this.#build.builtAt > REGISTRATION_TTL_MS;
   }
 
-  /** Watches one tag of a build that is not registered yet. Returns false if it has since been invalidated. */
+  /** Watches a tag before its build is registered. Returns false if the tag has since been invalidated. */
   async #serveEarly(cache: Cache, tag: string): Promise<boolean> {
     const writtenAt = await this.#writeTag(cache, tag);
     const options = { pinned: true, ttl: TAG_TTL_MS, ifAbsent: true };

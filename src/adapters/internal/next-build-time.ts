@@ -1,5 +1,5 @@
-// When `next build` rendered its pages. Next.js records that only in the times of files, which a copy changes.
-// So the handlers that the build creates write the time into a file of its output.
+// When `next build` rendered its pages. Next.js records that only in the times of files, which a copy
+// changes. So the handlers that the build creates write the time into a file of its output.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

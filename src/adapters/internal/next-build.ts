@@ -89,7 +89,7 @@ export class NextBuild {
     return this.#text("BUILD_ID") !== undefined && !this.isRunning;
   }
 
-  /** The time of the build in Unix milliseconds. Without {@link renderedAt}, it may be that of a later copy. */
+  /** The build's time in Unix milliseconds. Without {@link renderedAt}, it may be that of a later copy. */
   get builtAt(): number {
     return this.renderedAt ?? statSync(join(this.folder, "..", MANIFEST)).mtimeMs;
   }

@@ -15,7 +15,7 @@ const TAGS_MAX = 64;
 const IMPLICIT_TAG = "_N_T_";
 
 const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
-/** What Next.js 16 makes of the characters in a tag that an HTTP header cannot hold: controls and non-ASCII. */
+/** What Next.js 16 makes of a tag's characters that no HTTP header can hold: controls and non-ASCII. */
 const ENCODED = /(?:%(?:0[0-8A-F]|1[\dA-F]|7F|[89A-F][\dA-F]))+/g;
 
 /** The last revalidation of one tag. All fields are Unix times in milliseconds. */
