@@ -5,7 +5,6 @@ import { deepStrictEqual, ok } from "node:assert";
 import { isDeepStrictEqual } from "node:util";
 import { vi } from "vitest";
 import { slotOfKey } from "../../src/base/hashing/hash.ts";
-import { CollectionValue } from "../../src/client/values/collection-value.ts";
 import { WRITE_MODES } from "../../src/core/messages/values.ts";
 import { isKept, isPrepared } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
@@ -17,8 +16,9 @@ import { resolveNodeOptions } from "../../src/server/options.ts";
 import { RestoredStore } from "../../src/server/restored-store.ts";
 import { RawRedis } from "../support/raw-redis.ts";
 import { PATIENT_NODE } from "../support/redis-nodes.ts";
-import { type Entry, type Kind, type Members, ranked, type Value } from "./model.ts";
+import type { Entry } from "./model.ts";
 import type { Episode } from "./operands.ts";
+import { modelValueOf, textOf } from "./values.ts";
 
 const PATIENCE = { timeout: 60_000, interval: 1 };
 /** How far the cluster's time may be from this process's. Drawn durations differ by minutes. */
@@ -97,14 +97,4 @@ export class ModelledCluster {
     ok(first === undefined || !isPrepared(first), `the transaction on ${key} has not ended`);
     return first?.expiresAt;
   }
-}
-
-function modelValueOf(value: unknown): Value {
-  if (!(value instanceof CollectionValue)) return String(value);
-  return value.entries.map(([name, number = 0]) => [String(name), Number(number)]);
-}
-
-/** Only a list's order is compared. */
-function textOf(kind: Kind, value: Value): string {
-  return String(typeof value === "string" || kind === "list" ? value : ranked(value as Members));
 }

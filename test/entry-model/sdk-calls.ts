@@ -1,9 +1,7 @@
 // The writing calls of the SDK, each with its effect on the model.
 
-import { expect } from "vitest";
 import { CollectionValue } from "../../src/client/values/collection-value.ts";
 import type { Cache } from "../../src/index.ts";
-import { waitFor } from "../../src/local/wait.ts";
 import {
   type Kind,
   type Members,
@@ -63,18 +61,15 @@ async function versionOf(cache: Cache, own: string): Promise<number> {
   return (await cache.getEntry(own))?.version ?? 1;
 }
 
-function waitUntilHas(cache: Cache, own: string, isPresent: boolean): Promise<unknown> {
-  const what = `has() to return ${isPresent}`;
-  return waitFor(async () => (await cache.has(own)) === isPresent, { what, intervalMs: 1 });
-}
-
 const set: SdkCall = storing((cache, own, each) => cache.set(own, sdkValueOf(each), each.call));
 
-const expire: SdkCall = async (cache, own, { model, key }) => {
+const expire: SdkCall = (cache, own, { model, key }) => {
   model.expire(key);
-  await cache.touch(own, 1);
-  await waitUntilHas(cache, own, false);
+  return cache.touch(own, 1);
 };
+
+/** The calls whose effect follows their return. */
+export const DELAYED_CALLS: readonly string[] = ["expire", "getOrSet"];
 
 const ANY_KIND: SdkCalls = {
   set,
@@ -99,21 +94,19 @@ const ANY_KIND: SdkCalls = {
   "set without options": (cache, own, each) => set(cache, own, { ...each, call: {} }),
   setMany: storing((cache, own, each) => cache.setMany([[own, sdkValueOf(each)]], each.call)),
   getOrSet: storing(
-    async (cache, own, each) => {
-      await cache.getOrSet(own, () => sdkValueOf(each), each.call);
-      await waitUntilHas(cache, own, true);
-    },
+    (cache, own, each) => cache.getOrSet(own, () => sdkValueOf(each), each.call),
     (isPresent) => !isPresent,
   ),
   "transaction set": storing((cache, own, each) =>
     cache.transaction(async (tx) => {
-      await Promise.all([tx.get("a"), tx.get("b")]);
+      const read = await Promise.all([tx.get("a"), tx.get("b")]);
       await tx.set(own, sdkValueOf(each), each.call);
+      return read;
     }),
   ),
-  touch: async (cache, own, { model, key, ttl }) => {
+  touch: (cache, own, { model, key, ttl }) => {
     model.touch(key, ttl);
-    expect(await cache.touch(own, ttl)).toBe(model.has(key));
+    return cache.touch(own, ttl);
   },
   "touch Infinity": (cache, own, { model, key }) => {
     model.touch(key);
@@ -122,7 +115,7 @@ const ANY_KIND: SdkCalls = {
   delete: deleting((cache, own) => cache.delete(own)),
   "delete ifVersion": async (cache, own, { model, key }) => {
     if (model.has(key)) model.delete(key);
-    await cache.delete(own, { ifVersion: await versionOf(cache, own) });
+    return cache.delete(own, { ifVersion: await versionOf(cache, own) });
   },
   deleteMany: deleting((cache, own) => cache.deleteMany([own])),
   take: deleting((cache, own) => cache.take(own)),

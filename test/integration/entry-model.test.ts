@@ -4,12 +4,13 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Prng } from "../../src/base/hashing/prng.ts";
+import { waitFor } from "../../src/local/wait.ts";
 import { COMMANDS, isWrite } from "../../src/redis/protocol/command-table.ts";
 import { ModelledCluster } from "../entry-model/cluster.ts";
 import { KINDS, type Kind, Model } from "../entry-model/model.ts";
 import { drawOperands, type Episode, keysOf, type Operands } from "../entry-model/operands.ts";
 import { ENVELOPES, FLUSHES, REDIS_COMMANDS, SKIPPED, wordsOf } from "../entry-model/redis-commands.ts";
-import { SDK_CALLS } from "../entry-model/sdk-calls.ts";
+import { DELAYED_CALLS, SDK_CALLS } from "../entry-model/sdk-calls.ts";
 import { send } from "../support/redis-words.ts";
 
 const SEED = Number(process.env.SEED ?? 1);
@@ -25,14 +26,14 @@ function callsOf(kind: Kind): readonly string[] {
 }
 
 async function callSdk(name: string, operands: Operands, story: string[]): Promise<void> {
-  const { prng, kind, prefix, key, value, view, call } = operands;
+  const { prng, kind, model, prefix, key, value, view, call } = operands;
   const index = prng.below(cluster.clients.length);
   story.push(`client ${index}: ${name} ${key}, length ${value.length} ${JSON.stringify({ view, call })}`);
-  await SDK_CALLS[kind][name]!(
-    cluster.clients[index]!.view(prefix, view),
-    key.slice(prefix.length),
-    operands,
-  );
+  const [cache, own] = [cluster.clients[index]!.view(prefix, view), key.slice(prefix.length)];
+  const result = await SDK_CALLS[kind][name]!(cache, own, operands);
+  if (name === "touch") expect(result).toBe(model.has(key));
+  const isAsModelled = async () => (await cache.has(own)) === model.has(key);
+  if (DELAYED_CALLS.includes(name)) await waitFor(isAsModelled, { what: `${name} to end`, intervalMs: 1 });
 }
 
 /** Sends the command, and sometimes a second one with it. */

@@ -11,6 +11,8 @@ export interface Codec {
   encode(messages: readonly Message[]): Uint8Array;
   /** @throws {Violation} when the bytes cannot be decoded */
   decode(bytes: Uint8Array, path: Path, from: Role): readonly Message[];
+  /** Whether messages may have fields that are not encoded, as the Redis server's do. @default false */
+  readonly dropsFields?: boolean;
 }
 
 /** A frame in transit. */
@@ -42,7 +44,7 @@ export class CheckedCodec {
     const frame = this.#frames++;
     if (frame % this.#every !== 0) return { messages, bytes: undefined };
     const bytes = this.#codec.encode(messages);
-    if (frame % COMPARED_EVERY === 0) {
+    if (frame % COMPARED_EVERY === 0 && this.#codec.dropsFields !== true) {
       const back = this.#codec.decode(bytes, path, from);
       if (!isDeepStrictEqual(back, messages)) {
         throw new Violation("codec", `${describe(messages)} came back as ${describe(back)}`);

@@ -76,6 +76,13 @@ export interface Connection {
   readonly genesisId: string;
 }
 
+export interface HeldFrame {
+  readonly source: string;
+  readonly target: string;
+  readonly messages: readonly Message[];
+  deliver(): void;
+}
+
 /** How long a dial waits for an answer. */
 const DIAL_TIMEOUT_MS = 1000;
 /** The first TCP retransmission timeout. It doubles with each attempt, up to the maximum below. */
@@ -87,6 +94,8 @@ const HELD_BYTES_MAX = 8 * 1024 * 1024;
 export class Connections {
   /** Set by a scenario that charges for processor time. */
   processors: Processors | undefined;
+  /** Set to take the order of deliveries over from the network (`races/`). Returns whether it took the frame. */
+  maybeHold: ((frame: HeldFrame) => boolean) | undefined;
   readonly late = new LateDeliveries();
   readonly #queue: EventQueue;
   readonly #network: Network;
@@ -229,6 +238,11 @@ export class Connections {
     const { release } = connection.sides[from === 0 ? 1 : 0];
     if (release !== undefined) checkDecodable(release, messages, this.#hosts(connection, from).join(" to "));
     const frame = this.#codec.encode(messages, connection.path, side.endpoint.role);
+    if (this.maybeHold !== undefined) {
+      const [source, target] = this.#hosts(connection, from);
+      const deliver = () => this.#arrive(connection, from, frame);
+      if (this.maybeHold({ source, target, messages, deliver })) return;
+    }
     this.late.sent(frame, connection.sides[from === 0 ? 1 : 0].endpoint.id, this.#queue.nowMs);
     if (this.#network.profile.mode === "stream") this.#sendInOrder(connection, from, frame);
     else this.#sendLoosely(connection, from, frame);

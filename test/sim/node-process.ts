@@ -168,6 +168,10 @@ export class NodeProcess implements Endpoint {
     return this.options?.address ?? "";
   }
 
+  get core(): NodeMachine | undefined {
+    return this.#core;
+  }
+
   get view(): NodeMachine["view"] {
     return this.#core?.view;
   }
@@ -347,11 +351,20 @@ export class NodeProcess implements Endpoint {
     this.loop.accept(() => this.#step({ kind: "client", client: NOBODY, request }));
   }
 
+  /** Connects a client inside the running process, such as its Redis server. */
+  attach(client: ClientHandle, onReply: (reply: ClientReply) => void): void {
+    this.#askers.set(client, onReply);
+  }
+
+  feed(input: Input): void {
+    this.loop.accept(() => this.#step(input));
+  }
+
   /** Makes a request from within the process, as its Redis server does. A crash leaves it unanswered. */
   ask(request: ClientRequest, then: (reply: ClientReply) => void): void {
     const client = this.#nextHandle++;
-    this.#askers.set(client, then);
-    this.loop.accept(() => this.#step({ kind: "client", client, request }));
+    this.attach(client, then);
+    this.feed({ kind: "client", client, request });
   }
 
   opened(connection: Connection, side: SideIndex): void {
@@ -648,6 +661,7 @@ export class NodeProcess implements Endpoint {
     this.#channels = this.#newChannels();
     this.#clients = new Map();
     this.#handles = new Map();
+    this.#askers.clear();
   }
 }
 

@@ -8,6 +8,7 @@ import { type Job, type JobResult, jobResult, jobsOf, Tally } from "./campaign.t
 import { CONTROLS, controlNamed } from "./controls.ts";
 import { type MembershipFigures, measureMembership, membershipTable } from "./membership-scale.ts";
 import { describePlan, minimise } from "./minimise.ts";
+import { exploreRaces } from "./races/command.ts";
 import { describeFailure, type RunOptions, runOnce, runSeed, type Scenario } from "./run-seed.ts";
 import { SCENARIOS, scenarioNamed } from "./scenarios/index.ts";
 import {
@@ -24,6 +25,8 @@ import {
 import { runOnWorkers, serveJobs } from "./workers.ts";
 
 const PROGRESS_MS = 5000;
+
+if (process.argv[2] === "races") process.exit(await exploreRaces(process.argv.slice(3)));
 
 const { values } = parseArgs({
   options: {
@@ -52,6 +55,7 @@ const { values } = parseArgs({
 });
 
 const HELP = `npm run sim -- [options]
+npm run sim -- races [options]   two calls in every order of their messages; see races --help
 
   --seeds COUNT         seeds of each scenario (default 10); --from N is the first (default 1)
   --minutes N           start no further seed after this time

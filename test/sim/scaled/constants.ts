@@ -33,6 +33,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
 
   // Small client limits, so that calls often have to queue.
   "src/client/flow-control/congestion-window.ts": { START: 2, BATCHING_SIZE: 1, SIZE_MIN: 1 },
+  "src/client/bulk/bulk-operations.ts": { CLEARED_TOGETHER: 128 },
   "src/client/requests/read-group.ts": { GROUP_READS_MAX: 3 },
   "src/client/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,
@@ -42,9 +43,15 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/client/flow-control/fast-path-gate.ts": { SETS_PER_FALLBACK: 2, PAUSE_MS_MIN: 50, PAUSE_MS_MAX: 200 },
 };
 
-/** Whether the module at this URL or path has constants to replace. */
+/** The modules that the build replaces whole, by those of `test/sim/virtual`. */
+const VIRTUAL: Readonly<Record<string, string>> = {
+  "src/io/time/real-timers.ts": "timers",
+  "src/io/time/clock.ts": "clock",
+};
+
+/** Whether the build changes the module at this URL or path. */
 export function isScaled(url: string): boolean {
-  return constantsOf(url) !== undefined;
+  return (entryOf(SCALED, url) ?? entryOf(VIRTUAL, url)) !== undefined;
 }
 
 /**
@@ -53,8 +60,10 @@ export function isScaled(url: string): boolean {
  * @throws {Error} when a constant is not declared there
  */
 export function scaleSource(url: string, source: string): string {
+  const virtual = entryOf(VIRTUAL, url);
+  if (virtual !== undefined) return `export * from "../../../test/sim/virtual/${virtual}${url.slice(-3)}";`;
   let scaled = source;
-  for (const [name, value] of Object.entries(constantsOf(url) ?? {})) {
+  for (const [name, value] of Object.entries(entryOf(SCALED, url) ?? {})) {
     const declaration = new RegExp(`(\\bconst ${name}\\s*=\\s*)[^;]+`);
     if (!declaration.test(scaled)) throw new Error(`Cannot scale ${name}: ${url} does not declare it`);
     scaled = scaled.replace(declaration, `$1${value}`);
@@ -62,9 +71,9 @@ export function scaleSource(url: string, source: string): string {
   return scaled;
 }
 
-function constantsOf(url: string): Readonly<Record<string, number>> | undefined {
+function entryOf<T>(table: Readonly<Record<string, T>>, url: string): T | undefined {
   // Match both the compiled .js file and its .ts source.
   const path = url.split("?")[0]!.replaceAll("\\", "/").replace(/\.js$/, ".ts");
-  const name = Object.keys(SCALED).find((each) => path.endsWith(`/${each}`));
-  return name === undefined ? undefined : SCALED[name];
+  const name = Object.keys(table).find((each) => path.endsWith(`/${each}`));
+  return name === undefined ? undefined : table[name];
 }

@@ -1,0 +1,197 @@
+// The simulated cluster in which races run one after another, each on new keys of the same slots. Its nodes are
+// named by their role for the first key: the replicas r1, r2, ..., the node `out` without a copy, and `new`.
+
+import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
+import type { Cache } from "../../../src/client/api/cache.ts";
+import type { WriteMode } from "../../../src/core/messages/values.ts";
+import { Ring } from "../../../src/core/ring/ring.ts";
+import { RawRedis } from "../../support/raw-redis.ts";
+import { EPOCH_MS } from "../clock.ts";
+import type { NodeProcess } from "../node-process.ts";
+import { prngFor } from "../randomness.ts";
+import { WIRE_CODEC } from "../subjects.ts";
+import { Violation } from "../violation.ts";
+import { SimulatedApplication } from "../virtual/application.ts";
+import { type Carry, SimulatedRedisPort } from "../virtual/redis-port.ts";
+import { advance, enter, seedRandomness } from "../virtual/runtime.ts";
+import { World, type WorldOptions } from "../world.ts";
+import { Deliveries, type Interruption } from "./deliveries.ts";
+
+const DELAY_MS = 0.05;
+/** Long enough for a fresh client to connect, and for the cluster's first handover to end. */
+const START_MS = 6_000;
+/** Between the clocks of two consecutive nodes. */
+const SKEW_MS = 2;
+const WAIT_MS_MAX = 60_000;
+const NEWCOMER = "n9";
+
+export interface Setting {
+  readonly write: WriteMode;
+  readonly replicas: number;
+  /** The node with the fastest clock, which draws the highest versions: the first replica or the last node. */
+  readonly ahead: "r1" | "out";
+  /** Decides the keys' slots. */
+  readonly seed: number;
+}
+
+/** Where a call enters. At `r1`, an SDK client reaches all nodes; elsewhere only that node. */
+export const ENTRANCES = ["r1", "replica", "out"] as const;
+export type Entrance = (typeof ENTRANCES)[number];
+
+export const EVENTS = ["crash r1", "crash r2", "join", "leave"] as const;
+export type RaceEvent = (typeof EVENTS)[number];
+
+/** An application with a client and a Redis connection for each entrance. */
+export interface Caller {
+  readonly process: SimulatedApplication;
+  readonly caches: Readonly<Record<Entrance, Cache>>;
+  readonly connections: Readonly<Record<Entrance, RawRedis>>;
+}
+
+export interface ClusterOptions extends Pick<WorldOptions, "createNode" | "trace" | "codecEvery"> {
+  readonly hashes: Hashes;
+}
+
+export class RaceCluster {
+  readonly world: World;
+  readonly callers: readonly [Caller, Caller];
+  readonly #ports = new Map<string, SimulatedRedisPort>();
+  readonly #roles = new Map<string, string>([[NEWCOMER, "new"]]);
+  readonly #slot: Slot;
+  #deliveries: Deliveries | undefined;
+  #prefixCount = 0;
+
+  static async start(setting: Setting, options: ClusterOptions): Promise<RaceCluster> {
+    const cluster = new RaceCluster(setting, options);
+    await cluster.wait(START_MS);
+    return cluster;
+  }
+
+  private constructor({ write, replicas, ahead, seed }: Setting, options: ClusterOptions) {
+    seedRandomness(prngFor(seed, "races"));
+    const network = { delayMs: DELAY_MS, tailChance: 0 };
+    const node = { replicas, defaultWrite: write };
+    const codec = { ...WIRE_CODEC, dropsFields: true };
+    const world = new World({
+      ...options,
+      seed,
+      network,
+      node,
+      codec,
+      isFull: false,
+      hasDefaultReaders: false,
+    });
+    this.world = world;
+    world.bootCluster(Math.max(3, replicas + 1));
+    world.connections.maybeHold = (frame) => this.#deliveries?.maybeHold(frame) ?? false;
+    for (const each of world.running) this.#ports.set(each.id, new SimulatedRedisPort(each, world));
+    const ring = world.running[0]!.view!.ring!;
+    this.#slot = slotGainedInJoin(ring, world);
+    const list: readonly string[] = ring.preferenceList(this.#slot);
+    const others = world.running.filter(({ id }) => !list.includes(id));
+    for (const [index, id] of list.entries()) this.#roles.set(id, `r${index + 1}`);
+    for (const [index, { id }] of others.entries()) this.#roles.set(id, `out${index || ""}`);
+    const ids = [...list, ...others.map(({ id }) => id)];
+    for (const [rank, id] of (ahead === "r1" ? ids.reverse() : ids).entries()) {
+      const { clock, now } = world.node(id).loop;
+      clock.jump(EPOCH_MS + Math.floor(world.nowMs) + rank * SKEW_MS - now.wallMs);
+    }
+    this.callers = [this.#caller("A", `r${Math.min(2, replicas)}`), this.#caller("B", `r${replicas}`)];
+  }
+
+  #caller(name: string, replica: string): Caller {
+    const process = new SimulatedApplication(name, this.world);
+    const byEntrance = <T>(open: (node: NodeProcess, entrance: Entrance) => T) => ({
+      r1: open(this.#node("r1"), "r1"),
+      replica: open(this.#node(replica), "replica"),
+      out: open(this.#node("out"), "out"),
+    });
+    const connect = ({ id }: NodeProcess) => {
+      const ways = { requests: this.#carry(name, id), replies: this.#carry(id, name) };
+      return new RawRedis(this.#ports.get(id)!.connect(process, ways));
+    };
+    const caches = byEntrance(({ address }, at) => process.connect(at === "r1" ? undefined : address));
+    return { process, caches, connections: byEntrance(connect) };
+  }
+
+  #carry(source: string, target: string): Carry {
+    return (chunk, deliver) => {
+      const label = /[-+:]?[A-Za-z]+|:\d+/.exec(chunk.toString("latin1"))?.[0] ?? "reply";
+      if (this.#deliveries?.hold({ source, target, deliver }, label) !== true)
+        this.world.queue.after(DELAY_MS, deliver);
+    };
+  }
+
+  #node(role: string): NodeProcess {
+    return this.world.node([...this.#roles].find(([, each]) => each === role)![0]);
+  }
+
+  /** Returns a prefix that is unused, and puts the key `<prefix>a` in the cluster's slot. */
+  nextPrefix(): string {
+    for (;;) {
+      const prefix = `${String(this.#prefixCount++).padStart(9, "0")}:`;
+      if (slotOfKey(`${prefix}a`) === this.#slot) return prefix;
+    }
+  }
+
+  wait(ms: number): Promise<void> {
+    return advance(this.world.queue, ms);
+  }
+
+  /** Runs a caller's work to its end, on the calm network. */
+  async perform<T>({ process }: Caller, work: () => Promise<T>): Promise<T> {
+    let isOver = false;
+    const result = enter(process, work);
+    const end = () => {
+      isOver = true;
+    };
+    result.then(end, end);
+    await advance(this.world.queue, WAIT_MS_MAX, () => isOver);
+    if (!isOver) throw new Violation("liveness", "a call hangs");
+    return result;
+  }
+
+  /**
+   * Holds all frames from now on. A ring change is first run until one node adopts the new ring; the others
+   * hear of it at the step.
+   */
+  async hold(event?: { readonly kind: RaceEvent; readonly step: number }): Promise<Deliveries> {
+    const begin = (interruption?: Interruption) =>
+      new Deliveries(this.world.queue, (host) => this.#roles.get(host) ?? host, interruption);
+    if (event === undefined) this.#deliveries = begin();
+    else if (event.kind.startsWith("crash"))
+      this.#deliveries = begin({ step: event.step, happen: () => this.#crash(event.kind.slice(-2)) });
+    else {
+      this.world.onEvent = ({ id }, { type }) => {
+        if (type === "ringChanged" && id !== NEWCOMER)
+          this.#deliveries ??= begin({ step: event.step, muted: this.#roles.get(id), happen: () => {} });
+      };
+      if (event.kind === "join") this.world.startNode(NEWCOMER);
+      else this.#node("r1").leave();
+      await advance(this.world.queue, WAIT_MS_MAX, () => this.#deliveries !== undefined);
+      this.world.onEvent = () => {};
+    }
+    return this.#deliveries!;
+  }
+
+  release(): void {
+    this.#deliveries = undefined;
+  }
+
+  #crash(role: string): void {
+    const { id } = this.#node(role);
+    this.world.crash(id);
+    this.#ports.get(id)!.resetConnections();
+  }
+}
+
+/** A slot of which a joining node becomes a replica: the first one for an odd seed. */
+function slotGainedInJoin(ring: Ring, { seed, hashes }: World): Slot {
+  const id = NEWCOMER as MemberId;
+  const next = Ring.build([...ring.members, { ...ring.members[0]!, id }], ring.parameters, hashes);
+  const isWanted = (slot: Slot) =>
+    next.isReplica(slot, id) && (ring.copies === 1 || (next.ownerOf(slot) === id) === (seed % 2 === 1));
+  const slots = Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot).filter(isWanted);
+  return prngFor(seed, "slot").pick(slots)!;
+}

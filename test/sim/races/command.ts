@@ -1,0 +1,60 @@
+// `npm run sim -- races`: explores the matrix of races, or repeats one.
+
+import { parseArgs } from "node:util";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { Explorer } from "./explorer.ts";
+import { classesOf, drawMatrix } from "./matrix.ts";
+import type { Race } from "./race.ts";
+
+const HELP = `npm run sim -- races [options]
+
+  --seed N        the draw of the matrix (default 1); --seeds COUNT draws further ones
+  --runs N        the most orders of one race (default 10)
+  --events        add a crash or a ring change to each race
+  --only REGEXP   only races whose JSON matches, such as '"all".*expire'
+  --share X       only this share of the races, at random
+  --race JSON     one race, as a fault prints it; with --script 'A > r2, r2 > r1' in that order, and --trace
+  --classes       print the classes of calls`;
+
+export async function exploreRaces(args: string[]): Promise<number> {
+  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  const texts = { seed: text, seeds: text, runs: text, only: text, share: text, race: text, script: text };
+  const { values } = parseArgs({
+    args,
+    options: { ...texts, events: flag, classes: flag, trace: flag, help: flag },
+  });
+  if (values.help) return print(HELP);
+  const trace = values.trace ? (line: string) => console.log(line.slice(0, 600)) : undefined;
+  const explorer = new Explorer({ hashes: await loadHashes(), trace });
+  const given: Race | undefined = values.race && JSON.parse(values.race);
+  const classes = given === undefined ? await classesOf(explorer) : [];
+  if (values.classes)
+    return print(classes.map((calls) => [...new Set(calls.map(({ name }) => name))].join(", ")).join("\n\n"));
+  const seeds = Array.from(
+    { length: Number(values.seeds ?? 1) },
+    (_, index) => Number(values.seed ?? 1) + index,
+  );
+  const drawn = seeds.flatMap((seed) => drawMatrix(classes, { seed, hasEvents: values.events === true }));
+  const isWanted = (race: Race) =>
+    new RegExp(values.only ?? "").test(JSON.stringify(race)) && Math.random() < Number(values.share ?? 1);
+  let faults = 0;
+  for (const race of given === undefined ? drawn.filter(isWanted) : [given]) {
+    const fault = await (values.script === undefined
+      ? explorer.explore(race, Number(values.runs ?? 10))
+      : explorer.replay(race, values.script));
+    if (fault === undefined) continue;
+    faults++;
+    console.log(`${await explorer.describe(fault, values.script === undefined)}\n`);
+  }
+  const { races, exhausted, runs, orders } = explorer.totals;
+  console.log(`${classes.flat().length} calls in ${classes.length} classes`);
+  console.log(`${races} races, ${exhausted} of them in every order; ${orders} orders in ${runs} runs`);
+  for (const [name, count] of explorer.excuses) console.log(`excused ${count} times: ${name}`);
+  console.log(`${faults} faults`);
+  return faults === 0 ? 0 : 1;
+}
+
+function print(text: string): number {
+  console.log(text);
+  return 0;
+}
