@@ -118,9 +118,9 @@ export class Trio {
     return id;
   }
 
-  get(key: string, read: "one" | "quorum" | "any" = "quorum"): number {
+  get(key: string, read: "one" | "quorum" | "any" = "quorum", notAfter = 0): number {
     const id = ++this.#lastId;
-    const request = { kind: "get", id, key, read, want: "value", notAfter: 0 } as const;
+    const request = { kind: "get", id, key, read, want: "value", notAfter } as const;
     this.coordinator.reads.get(request, { type: "client", client: 1, id }, this.now);
     this.deliver();
     return id;

@@ -29,6 +29,8 @@ import { QuorumRead, type ReadRequest, type ReadResult } from "./quorum-read.ts"
 const COLLECT_MS_MAX = 10;
 /** A read waits this long for silent replicas, or a third of its time. It waits on for those that run. */
 const SILENCE_MS_MAX = 300;
+/** Reads of a key share the first one's deadline if theirs differs by at most this share of their time. */
+const SHARED_DEADLINE_ERROR = 0.1;
 
 export type ReadListener = (result: ReadResult, now: Now) => void;
 
@@ -53,7 +55,9 @@ interface WaitingKey {
 /** Collects reads into rounds. The node's limit on requests in flight bounds them. */
 export class ReadConfirmations {
   readonly #context: TaskContext;
-  readonly #waiting = new Map<string, WaitingKey>();
+  #waiting: WaitingKey[] = [];
+  /** The last of `#waiting` for each key. */
+  readonly #byKey = new Map<string, WaitingKey>();
   #latest: ConfirmationRound | undefined;
 
   constructor(context: TaskContext) {
@@ -69,20 +73,16 @@ export class ReadConfirmations {
   /** Calls `done` exactly once. */
   add(request: ReadRequest, done: ReadListener, now: Now): void {
     const { key, slot, deadlineMs } = request;
-    const silentMs = now.monoMs + Math.min(SILENCE_MS_MAX, (deadlineMs - now.monoMs) / 3);
-    const known = this.#waiting.get(key);
-    if (known !== undefined) known.reads.push({ request, done });
-    else
-      this.#waiting.set(key, {
-        key,
-        slot,
-        silentMs,
-        deadlineMs,
-        reads: [{ request, done }],
-        reports: [],
-        awaited: 0,
-      });
-    if (this.#waiting.size === QUERIED_KEYS_MAX) this.#start(now);
+    const leftMs = deadlineMs - now.monoMs;
+    const known = this.#byKey.get(key);
+    if (known !== undefined && Math.abs(deadlineMs - known.deadlineMs) <= leftMs * SHARED_DEADLINE_ERROR) {
+      known.reads.push({ request, done });
+      return;
+    }
+    const silentMs = now.monoMs + Math.min(SILENCE_MS_MAX, leftMs / 3);
+    const waiting = { key, slot, silentMs, deadlineMs, reads: [{ request, done }], reports: [], awaited: 0 };
+    this.#byKey.set(key, waiting);
+    if (this.#waiting.push(waiting) === QUERIED_KEYS_MAX) this.#start(now);
   }
 
   /** Starts the next round if it is due. Call it at the end of each step. */
@@ -91,15 +91,16 @@ export class ReadConfirmations {
   }
 
   deadline(): number {
-    if (this.#waiting.size === 0) return Number.POSITIVE_INFINITY;
+    if (this.#waiting.length === 0) return Number.POSITIVE_INFINITY;
     return this.#latest?.registration === undefined
       ? Number.NEGATIVE_INFINITY
       : this.#latest.startedMs + COLLECT_MS_MAX;
   }
 
   #start(now: Now): void {
-    this.#latest = new ConfirmationRound(this.#context, [...this.#waiting.values()]);
-    this.#waiting.clear();
+    this.#latest = new ConfirmationRound(this.#context, this.#waiting);
+    this.#waiting = [];
+    this.#byKey.clear();
     this.#latest.start(now);
   }
 }

@@ -41,6 +41,17 @@ describe("get on the second replica", () => {
     expect(textOf(trio.reply(trio.get(key, "one")))).toBe(expected);
   });
 
+  test("waits for a silent replica by its own deadline when a read with a shorter one came first", () => {
+    const { trio, key } = withKey();
+    trio.held.add("c");
+    trio.get("other key", "one");
+
+    const [hasty, patient] = [40, 1_000].map((ms) => trio.get(key, "one", trio.now.monoMs + ms));
+    trio.run(100);
+
+    expect([trio.reply(hasty!)?.kind, trio.reply(patient!)]).toEqual(["got", undefined]);
+  });
+
   test("misses when the other replica has applied a clear", () => {
     const { trio, key } = withKey();
     trio.node("c").store.clear(slotOfKey(key), version(2));
