@@ -67,8 +67,8 @@ export function retryOutcomeOf(
   const before = [...inSync, ...formers].filter(
     ({ member, reply }) => reply.counts && previousList.includes(member),
   );
-  const isDoneBefore =
-    formers.length > 0 && mostWithOneVersion(before, asked) >= majorityOf(previousList.length);
+  // Only the copy on a former replica proves that a version dates from the previous ring.
+  const isDoneBefore = mostWithOneVersion(before, asked, formers) >= majorityOf(previousList.length);
   if (isDoneBefore || mostWithOneVersion(established, asked) >= majorityOf(replicas)) return remembered;
   // A replica that gained the slot in a ring change keeps no record of the writes that it copied. It may have
   // copied this write from a previous replica that did not answer, and a later write may have built on it.
@@ -85,12 +85,14 @@ export function retryOutcomeOf(
   return denials + refilling >= sourcesNeeded(replicas) ? undefined : "cannotTell";
 }
 
-/** The largest number of these replicas that last stored the operation under the same version. */
-function mostWithOneVersion(answers: readonly Answer[], operation: OperationId): number {
-  const versions = answers
-    .filter((answer) => knowsOperation(answer, operation))
-    .map(({ reply }) => versionOf(reply, operation));
-  return Math.max(0, ...versions.map((version) => versions.filter((other) => other === version).length));
+/** The most of these replicas that last stored the operation under one version, which a witness also has. */
+function mostWithOneVersion(answers: readonly Answer[], operation: OperationId, witnesses = answers): number {
+  const versionsOf = (some: readonly Answer[]): readonly number[] =>
+    some
+      .filter((answer) => knowsOperation(answer, operation))
+      .map(({ reply }) => versionOf(reply, operation));
+  const versions = versionsOf(answers);
+  return Math.max(0, ...versionsOf(witnesses).map((one) => versions.filter((other) => other === one).length));
 }
 
 /**

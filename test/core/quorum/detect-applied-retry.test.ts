@@ -179,3 +179,20 @@ describe("a write that only b stored, retried after c has taken the place of d",
     expect(retryOutcomeOf({ ...SET, attempt: 2 }, 0, result, context)).toBe(expected);
   });
 });
+
+test("A retry is undecided when two of five replicas stored it only after the ring had grown from three", () => {
+  const answer = (member: string, known?: { version: number }) =>
+    ({ member, reply: { kind: "readReply", status: "ok", counts: true, entry: WINNER, known } }) as Answer;
+  const answers = [answer("a", LOSER), answer("b", LOSER), answer("c")];
+  const result = {
+    status: "ok",
+    answers,
+    newest: WINNER,
+    formers: [answer("f")],
+    isComplete: false,
+  } as const;
+  const previousList = ["a", "b", "f"] as MemberId[];
+  const context = { operations: [], replicas: 5, previousList, senders: [], isOfThisRing: false };
+
+  expect(retryOutcomeOf({ ...SET, attempt: 2 }, 0, result, context)).toBe("cannotTell");
+});
