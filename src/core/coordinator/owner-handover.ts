@@ -24,7 +24,7 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
-import { OWNER_SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
+import { OWNER_SILENCE_MS, SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { REASONS } from "../write/write-result.ts";
 import { OwnerQuery, type OwnerQueryResult } from "./owner-query.ts";
@@ -73,10 +73,7 @@ export class OwnerHandover {
     const slot = slotOfKey(request.key);
     const isOwner = view.ring?.ownerOf(slot) === view.self;
     const member = this.#memberToAsk(request, now);
-    // The client of a retry has already waited for the owner.
-    const isPatient = request.kind === "write" && request.attempt === 1 && this.#isMoving(slot, now);
-    const silenceMsMax = isPatient ? OWNER_SILENCE_MS : STALL_MS;
-    if (member === undefined || this.#silenceMs(member, now) >= silenceMsMax) {
+    if (member === undefined || this.#mayPassOver(member, request, now)) {
       held.resume(isOwner, now);
       return;
     }
@@ -86,7 +83,7 @@ export class OwnerHandover {
       if (result === "ringChanged") this.hold(held, at);
       else if (result === "answered" && !isOwner) this.#forward(held, member, at);
       // A longer wait would make this node seem silent too. After a timeout, the client asks it again.
-      else if (result === "silent" && this.#silenceMs(member, at) < silenceMsMax)
+      else if (result === "silent" && !this.#mayPassOver(member, request, at))
         this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", NOT_HANDED_OVER, { elsewhere: true });
       else held.resume(isOwner, at);
     };
@@ -95,6 +92,18 @@ export class OwnerHandover {
     const plan = { key: request.key, slot, member, takesEntry: isOwner, isSilent };
     this.#requestContext.pending++;
     new OwnerQuery(this.#context, plan, done).start(now);
+  }
+
+  /**
+   * Whether the member has been silent for long enough. The number of a call's attempts says nothing of that.
+   */
+  #mayPassOver(member: MemberId, request: GetRequest | WriteRequest, now: Now): boolean {
+    const silenceMs = this.#silenceMs(member, now);
+    if (request.kind === "get") return silenceMs >= STALL_MS;
+    if (this.#isMoving(slotOfKey(request.key), now)) return silenceMs >= OWNER_SILENCE_MS;
+    // A client that has failed over has waited for the owner before this node did.
+    const ageMs = request.isDecidedHere ? Number.POSITIVE_INFINITY : now.monoMs - request.begunAt;
+    return silenceMs >= STALL_MS && Math.max(silenceMs, ageMs) >= SILENCE_MS + STALL_MS;
   }
 
   #forward({ request, replyTo, resume }: HeldRequest, owner: MemberId, now: Now): void {
