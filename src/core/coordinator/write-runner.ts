@@ -18,7 +18,6 @@ import { needsCurrent } from "../replica/compute-write-effect.ts";
 import { missNeedsPaxos } from "../replica/restore-tombstones.ts";
 import { CALL_TIMEOUT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import { isPrepared } from "../store/entry.ts";
 import { CommitCoordinator } from "../transactions/commit-coordinator.ts";
 import type { CommitParticipant, CommitParticipantParts } from "../transactions/commit-participant.ts";
 import { maybeWriteBlind } from "../write/blind-write.ts";
@@ -145,11 +144,7 @@ export class WriteRunner {
   #usesPaxos(running: OwnWrite, now: Now): boolean {
     const { change, key, write } = running.request;
     if (!this.#context.view.allSupport(EXACT)) return false;
-    if (write === "async")
-      return (
-        (needsCurrent(change) && this.#isHeldPrepared(running)) ||
-        this.needsTombstone(running.request, running.slot)
-      );
+    if (write === "async") return this.needsTombstone(running.request, running.slot);
     if (needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running)) return true;
     if (this.#mayHideUnfinishedWrite(running, now)) return true;
     // The sets of a popular key share rounds, which carry only the last value.
@@ -173,11 +168,6 @@ export class WriteRunner {
   needsTombstone({ key, change }: WriteRequest, slot: Slot): boolean {
     const { view, store } = this.#context;
     return missNeedsPaxos(view, change) && store.head(slot, key) === undefined;
-  }
-
-  #isHeldPrepared({ slot, request }: OwnWrite): boolean {
-    const held = this.#context.store.head(slot, request.key);
-    return held !== undefined && isPrepared(held);
   }
 
   flush(now: Now): void {

@@ -134,11 +134,8 @@ export class NoPaxosWrite {
   }
 
   #haveRead(result: ReadResult, now: Now): void {
-    const { contested } = this.#write.plan;
     if (result.status === "noQuorum") {
       this.#write.fail("ERR_NO_QUORUM", REASONS.noMajority, now);
-    } else if (result.entry !== undefined && isPrepared(result.entry) && contested !== undefined) {
-      contested();
     } else if (result.entry !== undefined && isWrittenBy(result.entry, this.#request)) {
       this.#haveReadOwn(result.entry, now);
     } else if (this.#askedRingId !== this.#context.view.ring?.id || this.#mayFollowRetry(result.entry)) {
@@ -295,6 +292,12 @@ export class NoPaxosWrite {
   /** @param held The key's current entry, even if it is a tombstone or has expired. */
   #decide(held: Entry | undefined, now: Now): void {
     const { change, write } = this.#request;
+    const { contested } = this.#write.plan;
+    // Only Paxos can wait for the transaction that has locked the key.
+    if (held !== undefined && isPrepared(held) && contested !== undefined) {
+      contested();
+      return;
+    }
     const base = isLoadOutdated(change, held, this.#context.store) ? undefined : held;
     const decision = decide(change, currentFor(change, base, now.wallMs), now.wallMs);
     const isNoOp = decision.type !== "write";
