@@ -17,6 +17,7 @@ import type { KeyView } from "./transaction-view.ts";
 const ROUNDS_MAX = 64;
 /** A script of very many keys gets fewer attempts: none follows once they have written this many in all. */
 const ATTEMPTED_KEYS_MAX = 300_000;
+const ROUNDS_WITHOUT_PAUSE = 2;
 const PAUSE_MS_MAX = 32;
 /** Maximum transactions and scripts in one group commit, and the time limit for adding more to it. */
 const BATCH_MAX = 256;
@@ -91,9 +92,9 @@ class GroupCommit {
     // Only a job that runs alone may give up atomicity.
     const groupDelete = (): GroupDelete | undefined => (this.#count === 1 ? group : undefined);
     for (let round = 0; round < ROUNDS_MAX && round * this.#written.length < ATTEMPTED_KEYS_MAX; round++) {
+      // A reservation does not help against another transaction that is waiting for its decision.
+      if (round > ROUNDS_WITHOUT_PAUSE) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));
       const reserved = this.#contended.length === 0 ? [] : await reserve(keyspace, this.#contended);
-      if (round > 0 && reserved.length === 0)
-        await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));
       const outcome = await attempt(
         { ...atomic, run: (view, context) => this.#run(view, context) },
         round,
