@@ -13,7 +13,6 @@ export type Mark =
   | "namesake at the same address"
   | "warm-up cancelled by a rejoin"
   | "late write under an early ballot"
-  | "only copy taken from an older ring"
   | "unknown outcome given up";
 
 let listener: ((name: Mark) => void) | undefined;

@@ -52,7 +52,7 @@ interface BatchReply {
 }
 
 export interface KeyScanPorts {
-  readonly keyspace: Pick<CoreKeyspace, "view" | "scan" | "scanOwned" | "count" | "clear">;
+  readonly keyspace: Pick<CoreKeyspace, "view" | "scan" | "scanOwned" | "count" | "clear" | "announceClear">;
   readonly hashes: Hashes;
   /** The number of values that this node stores. It predicts how many slots fill a page. */
   localEntries(): number;
@@ -147,6 +147,9 @@ export class KeyScan {
 
   /** Deletes the keys that existed when the call began: those of database 0, or of every database. */
   async clear({ isEveryDatabase }: { readonly isEveryDatabase: boolean }): Promise<void> {
+    const announced = await ask((waiter) => this.#keyspace.announceClear(waiter));
+    if (announced.kind === "failed" && announced.code !== "ERR_UNSUPPORTED")
+      throw new CommandError(errorOf({ ...announced, applied: "no" }, true).text);
     const batches: Slot[][] = [];
     for (let first = 0; first < SLOT_COUNT; first += SLOTS_MAX)
       batches.push(EVERY_SLOT.slice(first, first + SLOTS_MAX));

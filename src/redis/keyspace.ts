@@ -327,6 +327,11 @@ export class CoreKeyspace implements Keyspace {
     );
   }
 
+  /** Precedes the clears of all slots (`core/replica/derived-writes.ts`). Fails beside release 0.1.0. */
+  announceClear(waiter: Waiter): void {
+    this.#start({ kind: "invalidateUpTo", id: 0, tags: [], prefixes: [], version: 0, notAfter: 0 }, waiter);
+  }
+
   /** Deletes the keys in the given hash slots. */
   clear(range: Pick<LocalClearRequest, "slots" | "isEveryDatabase">, waiter: Waiter): void {
     const operation = { opClient: this.#ports.clientId, opSeq: ++this.#opSeq, attempt: 1, begunAt: 0 };

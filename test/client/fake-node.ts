@@ -214,6 +214,8 @@ export class FakeCluster {
         for (const key of [...this.#store.keys()]) if (wanted.has(slotOfKey(key))) this.#store.delete(key);
         return { kind: "cleared", id };
       }
+      case "invalidateUpTo":
+        return { kind: "written", id, outcome: ++this.#version };
       case "proxy":
         // Fake nodes have no connections to each other.
         return {

@@ -23,6 +23,7 @@ import { PaxosAcceptor } from "../../src/core/replica/paxos-acceptor.ts";
 import { PaxosPromises } from "../../src/core/replica/paxos-promises.ts";
 import { PendingCutoffs } from "../../src/core/replica/pending-cutoffs.ts";
 import { Replica } from "../../src/core/replica/replica.ts";
+import { TagDroppingWrites } from "../../src/core/replica/tag-dropping-writes.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import type { Effect, Now } from "../../src/core/state-machine.ts";
 import { isPrepared } from "../../src/core/store/entry.ts";
@@ -159,7 +160,15 @@ export function makeFixture(
     restartedMs: () => change.restartedMs,
     repair: (key) => repaired.push(key),
   });
-  const cutoffs = new PendingCutoffs({ store, view, outbox, nextId, startedMs: Number.NEGATIVE_INFINITY });
+  const tagDrops = new TagDroppingWrites();
+  const cutoffs = new PendingCutoffs({
+    store,
+    view,
+    clock,
+    outbox,
+    nextId,
+    startedMs: Number.NEGATIVE_INFINITY,
+  });
   const copies = {
     cutoffs,
     ...{ store, clock, operations, slots, promises, transactions, view, outbox, clockSkewMsMax: 500 },
@@ -186,6 +195,7 @@ export function makeFixture(
     nextId,
     isTimeKnown: () => change.isTimeKnown,
     received: noCopies(),
+    tagDrops,
     cutoffs,
     options,
     ring,

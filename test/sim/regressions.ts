@@ -62,11 +62,6 @@ export const REGRESSIONS: Readonly<
     seed: 1,
     fault: "a node learned of its eviction while it copied slots, found no sources, and emptied the slots",
   },
-  "only copy taken from an older ring": {
-    scenario: "settings",
-    seed: 1150505,
-    fault: "with one replica, a node that learned of a ring change in two steps emptied slots it had copied",
-  },
   "unknown outcome given up": {
     scenario: "contended-kill",
     seed: 305,

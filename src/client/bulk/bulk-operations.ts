@@ -6,12 +6,20 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import type { ClientDriver } from "../client-driver.ts";
 import { amended } from "../driver/call-errors.ts";
 import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
+import type { CallResult } from "../waiters.ts";
 import { type BulkLimits, callMany, getMany } from "./bulk-concurrency.ts";
 
 /** How many hash slots one `clear` request covers. */
 const CLEARED_TOGETHER = 256;
 /** The most `clear` requests in flight. Each costs as much as hundreds of writes, so more would time out. */
 const CLEARS = 8;
+/** Keeps a `RENAME` from moving a value into a group that is done (`core/replica/derived-writes.ts`). */
+const ANNOUNCE_CLEAR: CallRequest = Object.freeze({
+  kind: "invalidateUpTo",
+  tags: [],
+  prefixes: [],
+  version: 0,
+});
 
 /** Returns the replies in key order. Throws the first error without waiting for the other reads. */
 export async function readMany(
@@ -56,13 +64,33 @@ export async function clearAll(driver: ClientDriver, limits: BulkLimits): Promis
   const requests: CallRequest[] = [];
   for (let from = 0; from < slots.length; from += CLEARED_TOGETHER)
     requests.push({ kind: "clear", slots: slots.slice(from, from + CLEARED_TOGETHER) });
-  const results = await callMany(driver, requests, limits, CLEARS);
+  const results = await clearAnnounced(driver, requests, limits);
   const errors = results.filter((result) => result instanceof CacheError);
   const [first] = errors;
   if (first === undefined) return;
   const slotsCleared = (results.length - errors.length) * CLEARED_TOGETHER;
   const isCertain = slotsCleared === 0 && errors.every(({ applied }) => applied === "no");
   throw amended(first, { applied: isCertain ? "no" : "maybe", details: { slotsCleared } });
+}
+
+/** Sends the requests after their announcement. If that fails, its error is the only result. */
+async function clearAnnounced(
+  driver: ClientDriver,
+  requests: readonly CallRequest[],
+  limits: BulkLimits,
+): Promise<readonly CallResult[]> {
+  const release = driver.hold();
+  const deadlineMs = driver.nowMs() + limits.timeoutMs;
+  try {
+    const [reply] = await callMany(driver, [ANNOUNCE_CLEAR], limits);
+    // Releases up to 0.2.0 lack the request.
+    if (reply instanceof CacheError && reply.code !== "ERR_UNSUPPORTED")
+      return [amended(reply, { applied: "no" })];
+    const timeoutMs = limits.isTotalTimeout ? deadlineMs - driver.nowMs() : limits.timeoutMs;
+    return await callMany(driver, requests, { ...limits, timeoutMs }, CLEARS);
+  } finally {
+    release();
+  }
 }
 
 /** Describes the bulk call's timeout for an error message. */

@@ -135,7 +135,8 @@ export class Coordinator {
   }
 
   writePlaceholder(key: string, now: Now, then: (result: PlaceholderResult, now: Now) => void): void {
-    writeLoadPlaceholder({ requestContext: this.#requestContext, writes: this.#runner }, key, now, then);
+    const parts = { requestContext: this.#requestContext, writes: this.#runner, call: this.call.bind(this) };
+    writeLoadPlaceholder(parts, key, now, then);
   }
 
   /** Starts the reads and writes that were queued while the node handled the current input. */

@@ -6,10 +6,13 @@ import { slotOfKey } from "../../base/hashing/hash.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { PlaceholderResult } from "../loading/load-leases.ts";
 import { NO_DEADLINE } from "../messages/special-values.ts";
+import type { Entry } from "../messages/values.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
+import { QuorumRead } from "../read/quorum-read.ts";
 import { loadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { BATCH_SEQ_MIN } from "../store/entry.ts";
+import type { CommitParticipantParts, OwnReply } from "../transactions/commit-participant.ts";
 import { isSameValue } from "../write/no-paxos/retry-deduplication.ts";
 import type { WriteResult } from "../write/write-result.ts";
 import type { WriteRunner } from "./write-runner.ts";
@@ -17,12 +20,18 @@ import type { WriteRunner } from "./write-runner.ts";
 /** How long a placeholder stays under a key that a client is loading. A slower load is not stored. */
 const LOAD_MS_MAX = 600_000;
 
+export interface PlaceholderParts {
+  readonly requestContext: RequestContext;
+  readonly writes: WriteRunner;
+  readonly call: CommitParticipantParts["call"];
+}
+
 /**
  * Stores a placeholder under a missing key while a client loads its value. Calls `then` with the
  * placeholder's version, or with the reason why there is none.
  */
 export function writeLoadPlaceholder(
-  { requestContext, writes }: { readonly requestContext: RequestContext; readonly writes: WriteRunner },
+  { requestContext, writes, call }: PlaceholderParts,
   key: string,
   now: Now,
   then: (result: PlaceholderResult, now: Now) => void,
@@ -51,16 +60,24 @@ export function writeLoadPlaceholder(
     notAfter: NO_DEADLINE,
     begunAt: now.monoMs,
   } as const;
-  const answer = (result: WriteResult, at: Now) => {
-    requestContext.pending--;
-    const held = result.status === "ok" ? store.peek(slot, key) : undefined;
-    const isStored = held !== undefined && isSameValue(held.value, value);
-    then(isStored ? held.version : "refused", at);
-  };
   const deadlineMs = now.monoMs + options.requestMsMax;
+  const found = (held: Entry | undefined, at: Now): void =>
+    then(held !== undefined && isSameValue(held.value, value) ? held.version : "refused", at);
+  const answer = (result: WriteResult, at: Now): void => {
+    requestContext.pending--;
+    found(result.status === "ok" ? store.peek(slot, key) : undefined, at);
+  };
+  // A node without a copy, which a client reaches through a port forward, reads the version from the
+  // replicas.
+  const forwarded = (_: OwnReply, at: Now): void =>
+    new QuorumRead(requestContext.context, { key, slot, mode: "quorum", deadlineMs }, (read, later) =>
+      found(read.status === "ok" ? read.entry : undefined, later),
+    ).start(at);
   const list = view.ring.preferenceList(slot);
   const reachable = list.filter((member) => member === view.self || view.isUsable(member));
   if (reachable.length < majorityOf(list.length) || !requestContext.state.hasLease(now))
     then("noQuorum", now);
+  else if (!list.includes(view.self))
+    call({ kind: "write", key, change, notAfter: NO_DEADLINE }, forwarded, now);
   else writes.run({ request, slot, deadlineMs, notAfter: NO_DEADLINE, wasSent: false, answer }, now);
 }

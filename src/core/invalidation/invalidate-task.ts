@@ -13,6 +13,9 @@
 // A client sends one `invalidateUpTo` request per step, so that all retries of step 2 use the same version.
 // Otherwise a slow node could choose a version after the client's retry had succeeded on another node, and
 // invalidate values that were written since.
+//
+// Step 1 without a tag or prefix announces a whole `clear` (`replica/derived-writes.ts`). No step 2 follows,
+// and like the clear itself it does not wait for a silent member.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { type ClusterView, majorityOf } from "../cluster/cluster-view.ts";
@@ -24,7 +27,7 @@ import { VERSION_UNCHOSEN } from "../messages/special-values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Announcement } from "../replica/pending-cutoffs.ts";
 import type { Ring } from "../ring/ring.ts";
-import { ASK_AGAIN_MS } from "../shared/failover-timing.ts";
+import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import type { InvalidationRules } from "../store/invalidation-table.ts";
 
@@ -68,8 +71,14 @@ export class InvalidateTask implements Task {
 
   #askVersions(now: Now): void {
     const { prefixes } = this.#request;
-    if (prefixes.length > 0) this.#announcement = this.#context.cutoffs.open({ prefixes }, now);
+    if (prefixes.length > 0 || this.#isAnnouncingClear())
+      this.#announcement = this.#context.cutoffs.open({ prefixes }, now);
     this.#sendStep(now);
+  }
+
+  #isAnnouncingClear(): boolean {
+    const { kind, tags, prefixes } = this.#request;
+    return kind === "invalidateUpTo" && tags.length + prefixes.length === 0;
   }
 
   reply(): ClearReply | WriteReply {
@@ -109,12 +118,14 @@ export class InvalidateTask implements Task {
 
   #progress(now: Now): void {
     const { clock } = this.#context;
-    if (this.#waiting.size > 0 || !this.#hasEnough()) {
+    const isPatient = !this.#isAnnouncingClear() || now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
+    if ((this.#waiting.size > 0 && isPatient) || !this.#hasEnough()) {
       this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
       return;
     }
     if (this.#rules !== NO_RULES) {
-      this.#end(true, now);
+      this.#context.forget(this);
+      this.#context.tagDrops.before(this.#rules, now, (at) => this.#end(true, at));
       return;
     }
     clock.observe(this.#newest, now.wallMs);

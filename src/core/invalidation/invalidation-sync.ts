@@ -17,6 +17,7 @@ import type { Invalidate, InvalidateRules } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { PaxosPromises } from "../replica/paxos-promises.ts";
+import type { TagDroppingWrites } from "../replica/tag-dropping-writes.ts";
 import { readPrepared } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
 import { invalidatedEntryOf, isPrepared } from "../store/entry.ts";
@@ -31,6 +32,7 @@ export interface InvalidationSyncParts {
   readonly view: ClusterView;
   readonly slots: SlotStates;
   readonly promises: PaxosPromises;
+  readonly tagDrops: TagDroppingWrites;
   readonly hints: HintedHandoff;
   readonly outbox: Outbox;
   readonly nextId: () => number;
@@ -85,11 +87,13 @@ export class InvalidationSync {
 
   /** Applies and acknowledges a peer's rules. */
   received(from: MemberId, message: Invalidate | InvalidateRules, now: Now): void {
-    const { store, outbox } = this.#parts;
+    const { store, outbox, tagDrops } = this.#parts;
     store.invalidate(message);
     if (message.kind === "invalidateRules" && message.retiredVersion > 0)
       this.#invalidateUnreplicated(message.retiredVersion, now);
-    outbox.peer(from, { kind: "invalidated", id: message.id, newest: newestOf(this.#parts) });
+    tagDrops.before(message, now, () =>
+      outbox.peer(from, { kind: "invalidated", id: message.id, newest: newestOf(this.#parts) }),
+    );
   }
 
   /** No replica has a tombstone for an `async` write that only this node holds, so any rule may cover it. */

@@ -21,6 +21,8 @@ const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 /** Keeps or drops the snapshot's data once the cluster and the ring are known. */
 export class SnapshotRestoreState {
   readonly #store: Store;
+  /** With one replica, no other node has gone on with this node's keys. */
+  readonly #isOnlyCopy: boolean;
   #warm: WarmStart | undefined;
   /**
    * Keys that hold a write of an unfinished transaction, from the snapshot or copied from a peer. The node
@@ -35,7 +37,8 @@ export class SnapshotRestoreState {
   isFullRestart = false;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
-  constructor(store: Store, warm: WarmStart | undefined) {
+  constructor(store: Store, warm: WarmStart | undefined, replicas: number) {
+    this.#isOnlyCopy = replicas === 1;
     this.#store = store;
     this.#warm = warm;
     this.preparedKeys = new Set(warm?.preparedKeys);
@@ -59,7 +62,7 @@ export class SnapshotRestoreState {
 
   /** Whether the loaded data counts as a copy that can vouch for its slots. */
   get isTrusted(): boolean {
-    return this.#isRestoring && isSnapshotTrusted(this.stop, this.isFullRestart);
+    return this.#isRestoring && isSnapshotTrusted(this.stop, this.isFullRestart || this.#isOnlyCopy);
   }
 
   /** The ID of the cluster that wrote the snapshot; "" without one. */

@@ -289,13 +289,12 @@ export class LiveClusterView implements ClusterView {
 
   /**
    * Whether this node, which is not active yet, is part of a restart of all nodes: no member has kept its
-   * memory. With one replica, each node is all the nodes that its keys have.
+   * memory.
    */
   get isFullRestart(): boolean {
     const membership = this.membership;
     if (this.#rings.current === undefined || this.mayBeInSync(this.self)) return false;
-    if (this.#parts.options.replicas === 1 || membership.wasAwaited || membership.records().some(isAwaited))
-      return true;
+    if (membership.wasAwaited || membership.records().some(isAwaited)) return true;
     // After a blue-green switch all members are new too, but the old ones still have the data.
     if (membership.records().some(({ id }) => this.hasLeft(id) && this.isUsable(id))) return false;
     return this.ringMemberIds().every((id) => !this.mayBeInSync(id) || membership.isGone(id));

@@ -14,7 +14,8 @@
 // or is silent for a second. The lease then passes to the next waiter. One exception to the single holder: if
 // a load fails or finds nothing, all waiters get the lease at once, so that they do not load one after
 // another. The first to store a value wins. Leases are not replicated. If this node fails, another node
-// grants a new lease, which costs an extra load but never a wrong value.
+// grants a new lease, which costs an extra load but never a wrong value. A node without a copy of the key
+// would not see the load end, so it grants every claim.
 
 import type { Outbox } from "../cluster/outbox.ts";
 import type { ClaimReply } from "../messages/replies.ts";
@@ -44,6 +45,7 @@ export type PlaceholderResult = number | "refused" | "noQuorum";
 
 export interface LoadLeasesParts {
   readonly outbox: Outbox;
+  isReplica(key: string): boolean;
   /** Writes a load placeholder for a missing key. */
   writePlaceholder(key: string, now: Now, then: (result: PlaceholderResult, now: Now) => void): void;
   /** Reads the key from one replica, even if its value is stale. `then` gets `undefined` on failure. */
@@ -143,7 +145,7 @@ export class LoadLeases {
     load.holder = holder;
     load.version = entry?.version ?? (load.isRefresh ? 0 : load.version);
     load.isRefresh = entry !== undefined;
-    this.#loads.set(key, load);
+    if (this.#parts.isReplica(key)) this.#loads.set(key, load);
     if (this.#loads.size > LOADS_MAX) {
       this.#parts.outbox.overflows.add("loads");
       this.#end(...this.#loads.entries().next().value!, now); // the oldest

@@ -1,6 +1,7 @@
 // Creates the components of a node's core, one feature at a time. A feature receives the features that were
 // created before it. It reaches a later one only from a callback, through `later`.
 
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { HybridClock, stampOf } from "../cluster/hybrid-clock.ts";
 import { Outbox } from "../cluster/outbox.ts";
@@ -49,6 +50,7 @@ import { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
 import { PaxosPromises } from "../replica/paxos-promises.ts";
 import { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import { Replica } from "../replica/replica.ts";
+import { TagDroppingWrites } from "../replica/tag-dropping-writes.ts";
 import { ORIGIN_MAX, readPrepared } from "../replica/write-intents.ts";
 import { isPinned } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -97,6 +99,7 @@ interface Shared extends Pick<ClusterComponents, "clock" | "outbox" | "slots"> {
   readonly store: Store;
   readonly view: LiveClusterView;
   readonly purges: PurgeHistory;
+  readonly tagDrops: TagDroppingWrites;
   nextId(): number;
   isTimeKnown(now: Now): boolean;
 }
@@ -116,7 +119,8 @@ export function createComponents(given: Omit<Setup, "later">): NodeComponents {
   const peers = new OtherSlotHolders(cluster);
   const log = new PurgeLog();
   const purges = new PurgeHistory({ log, store, slots, peers }, loaded.isKept);
-  const shared = { store, clock, view: cluster, outbox, slots, nextId, isTimeKnown, purges };
+  const tagDrops = new TagDroppingWrites();
+  const shared = { store, clock, view: cluster, outbox, slots, nextId, isTimeKnown, purges, tagDrops };
   const base: Base = { ...setup, ...membership, shared };
 
   const eviction = createEviction(base, log, peers);
@@ -143,7 +147,7 @@ function createCluster({ options, store, hashes, prng, warm, hooks, now, later }
     outbox,
   );
   const clock = new HybridClock(clockSkewMsMax);
-  const loaded = new SnapshotRestoreState(store, warm);
+  const loaded = new SnapshotRestoreState(store, warm, options.replicas);
   const parts = {
     ...{ options, hashes, prng, heartbeats, slots },
     formerMembers: () => loaded.formerMembers,
@@ -312,6 +316,7 @@ function createCoordinator(
     shared.nextId,
   );
   const loads = new LoadLeases({
+    isReplica: (key) => base.cluster.ring?.isReplica(slotOfKey(key), base.cluster.self) === true,
     outbox,
     writePlaceholder: (key, at, then) => coordinator.writePlaceholder(key, at, then),
     find: (key, at, then) => coordinator.reads.find(key, at, then),

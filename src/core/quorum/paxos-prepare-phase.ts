@@ -21,11 +21,19 @@ import { PURGES } from "../messages/capabilities.ts";
 import type { Decide, DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import { BEGUN_BEFORE_START, BEGUN_UNKNOWN } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
+import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { derivedEntry } from "../replica/derived-writes.ts";
 import { LAST_REPLICA_WAIT_MS, PROMISE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import { isKept, isSameVersion, plainEntry } from "../store/entry.ts";
+import {
+  isInvalidation,
+  isKept,
+  isPrepared,
+  isSameVersion,
+  isWrittenBy,
+  plainEntry,
+} from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { attemptAbove, type DeadVersions, newestAlive } from "./abandoned-write-versions.ts";
 import {
@@ -85,8 +93,8 @@ export interface PreparePlan {
   /** Versions left on replicas by abandoned write attempts. The newest valid entry is written over them. */
   readonly dead?: DeadVersions;
   /**
-   * For read repair: a version that a replica rejects as older than an entry that it evicted. If the key
-   * still has this version, the prepare phase rewrites the value under a new one, which that replica accepts.
+   * A version that a replica rejects, as older than an entry that it evicted or a ballot that it promised. If
+   * the key still has this version, the prepare phase rewrites the value under a new one.
    */
   readonly rejectedVersion?: number | undefined;
   /** Whether the result may be only the outline of a collection, if the local store holds that version. */
@@ -236,7 +244,9 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
       this.#promise(now, askedAll);
       return;
     }
-    const { view } = this.#context;
+    const { view, transactions } = this.#context;
+    if (this.#again !== undefined)
+      for (const intent of overtakenIntents(newest, answers)) transactions.abort(intent, now);
     const list = view.ring?.preferenceList(this.#plan.slot) ?? [];
     const replicas = list.length;
     const holders = newest === undefined ? [] : holdersOf(newest, answers);
@@ -260,7 +270,9 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
       isDivided && this.#isOfThisRing() && !mayBeReplaced && this.#haveOthersEnded(list, answers);
     mark("unknown outcome given up", this.#isWitnessLost && open !== undefined && wasAboveHeld);
     const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
-    const needsNewVersion = this.#needsNewVersion || newest?.version === this.#plan.rejectedVersion;
+    // An invalidation has the version of the removed value, below that of a proposal which built on it.
+    const needsNewVersion =
+      this.#needsNewVersion || newest?.version === this.#plan.rejectedVersion || isInvalidation(newest);
     if (isForgotten && isAnyToAsk && !askedAll) this.#promise(now, true);
     else if (newest === undefined || isForgotten)
       this.#agreed({ entry: undefined, operations: [], retryOutcomes }, now);
@@ -359,7 +371,8 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     // `#consider` has checked that the store holds an outline's version.
     const whole = this.#mayBeOutline(newest) ? store.peek(this.#plan.slot, newest.key)! : newest;
     const opAttempt = attemptAbove(newest, this.#dead);
-    const copy = plainEntry({ ...whole, version: this.#version, origin, opAttempt });
+    const format = isInvalidation(whole) ? FOUND_NOTHING : whole.format;
+    const copy = plainEntry({ ...whole, format, version: this.#version, origin, opAttempt });
     const entry = derivedEntry(copy, { slot: this.#plan.slot, base: whole }, this.#context);
     this.#plan.writeBacks?.add({ source: newest, copy: entry });
     this.#again = { entry, newest, operations, retryOutcomes };
@@ -484,6 +497,13 @@ function mayBeForgotten(entry: Entry, answers: readonly Answer[]): boolean {
     ({ reply }) =>
       reply.kind === "promised" && reply.counts && reply.entry === undefined && reply.floor >= entry.version,
   );
+}
+
+/** The write intents that may have blocked the write-back of `newest` (`commit-participant.ts`, rule 5). */
+function overtakenIntents(newest: Entry | undefined, answers: readonly Answer[]): readonly Entry[] {
+  if (newest === undefined) return [];
+  const held = answers.flatMap(({ reply }) => reply.entry ?? []);
+  return held.filter((entry) => isPrepared(entry) && !isWrittenBy(newest, entry));
 }
 
 /** The client writes that make up the entry, if it is the result of a batch. Otherwise empty. */

@@ -13,7 +13,8 @@
 //   {@link SILENT_REPLICAS_WAIT_MS}.
 //
 // If one replica holds an entry and another holds none, a `degraded` read waits briefly for the rest. The
-// empty replica may have evicted a newer version, and no read repair follows to correct the answer.
+// empty replica may have evicted a newer version, and no read repair follows to correct the answer. So does a
+// `quorum` read that finds the key invalidated (`read/quorum-read.ts`).
 //
 // With `promise` the replicas are also asked for a Paxos promise (`write/paxos-proposer.ts`). The first
 // replica that has promised or holds a newer version ends the round.
@@ -40,6 +41,7 @@ import {
   compareVersions,
   type EntryVersion,
   invalidatedEntryOf,
+  isInvalidation,
   isSameVersion,
   isTombstone,
 } from "../store/entry.ts";
@@ -363,9 +365,13 @@ export class ReadRound implements Task {
   #waitForOthersUntilMs(answers: readonly Answer[]): number {
     if (this.#request.isInconclusive?.(this.#resultOf(answers))) return this.#startedMs + this.#timeoutMs;
     if (this.#request.wantsAll === true) return this.#settleMs;
-    const isAnyWithout = answers.some(({ reply }) => reply.entry === undefined);
-    const isDivided = this.#request.mode === "degraded" && isAnyWithout && newestOf(answers) !== undefined;
-    return isDivided ? this.#startedMs + LAST_REPLICA_WAIT_MS : Number.NEGATIVE_INFINITY;
+    const { mode, promise } = this.#request;
+    const newest = newestOf(answers);
+    const mayDiffer =
+      mode === "degraded"
+        ? newest !== undefined && answers.some(({ reply }) => reply.entry === undefined)
+        : promise === undefined && isInvalidation(newest);
+    return mayDiffer ? this.#startedMs + LAST_REPLICA_WAIT_MS : Number.NEGATIVE_INFINITY;
   }
 
   #isEnough(counted: number, answered: number, untilMs: number, now: Now): boolean {

@@ -2,8 +2,9 @@
 // ring. It keeps a hint for each replica that does not confirm the version.
 //
 // - Acknowledged: enough in-sync replicas stored it. The round ends when the others reply or time out.
-// - Outdated: too few replicas can accept it, because others hold a newer version. The `WriteRoundOwner`
-//   starts a new round with a higher version.
+// - Outdated: too few replicas can accept it, or the first replica does not, because of a newer version. The
+//   `WriteRoundOwner` starts a new round with a higher version. The first replica answers reads alone, and
+//   may have only promised the newer version, so no write is acknowledged over its refusal.
 //
 // A replica that is on another ring or not yet in sync is sent the version again after a pause.
 // Acknowledgements under another ring do not count: when the ring changes, the same version starts again.
@@ -13,7 +14,9 @@
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
+import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import { MemberSet } from "../cluster/member-set.ts";
+import { EXACT } from "../messages/capabilities.ts";
 import { type Decide, type Replicate, type ReplicateReply, replicateOf } from "../messages/replicas.ts";
 import { NO_DEADLINE, TRY_AGAIN } from "../messages/special-values.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
@@ -29,7 +32,7 @@ export interface WriteRoundOwner {
   acknowledged(now: Now): void;
   /** Called when a replica reports `heldVersion`, which is newer than the version sent. */
   overtaken(heldVersion: number, now: Now): void;
-  /** Called when so many replicas hold a newer version that the write cannot reach a quorum. */
+  /** Called when a newer version keeps the write from a quorum, or from the first replica. */
   outdated(now: Now): void;
   /** Called when a client's retry of the same write has superseded this attempt. */
   fenced(now: Now): void;
@@ -126,8 +129,8 @@ export class WriteRound implements Task {
     if (this.#plan.write === "async") this.#context.purges.wroteAsync(this.#plan.slot, entry.version);
     if (this.#list.includes(view.self) && !this.#admitSelf(now)) return;
     for (const member of this.#list) if (member !== view.self) this.#send(member, now);
-    if (this.#needed() === 1) this.#storeOwn(now);
-    this.#progress(now);
+    if (this.#needed() === 1 && this.#isOwnDue) this.#storeOwn(now);
+    else this.#progress(now);
   }
 
   /**
@@ -209,8 +212,8 @@ export class WriteRound implements Task {
     return true;
   }
 
+  /** Handles the local replica's reply like any other, so the round may have ended afterwards. */
   #storeOwn(now: Now): void {
-    if (!this.#isOwnDue) return;
     this.#isOwnDue = false;
     const { acceptor, replica, view } = this.#context;
     this.#waiting.add(view.self);
@@ -291,13 +294,18 @@ export class WriteRound implements Task {
         this.#storedWarming.delete(from);
         (reply.counts ? this.#storedInSync : this.#storedWarming).add(from);
         if (this.#needsBase()) this.#context.hints.caughtUp(from, this.#entry!); // it has been sent
-        if (reply.counts) this.#storeOwn(now);
-        break;
+        if (!reply.counts || !this.#isOwnDue) break;
+        this.#storeOwn(now);
+        return;
       case "newer":
         this.#isRefused = true;
         this.#owner.overtaken(reply.heldVersion, now);
         // After a rejection in the first round, the replica holds no version of this write.
         if (this.#count === 1) this.#mayHold.delete(from);
+        if (!this.#isAcknowledged && this.#isVetoed(from, reply.heldVersion, now)) {
+          this.#owner.outdated(now);
+          return;
+        }
         // The client already has its reply, but this replica holds a newer version: spread it by read repair.
         // A replica that only lacks the base of a proposal is left to hinted handoff.
         if (this.#isAcknowledged && !(this.#needsBase() && reply.heldVersion < this.#entry!.version))
@@ -319,6 +327,19 @@ export class WriteRound implements Task {
         break;
     }
     this.#progress(now);
+  }
+
+  /**
+   * Whether the first replica has refused, and may answer with an older value. The others would accept no
+   * version above one from a wrong clock, and with such a floor the first replica answers no miss alone
+   * (`read/reads.ts`).
+   */
+  #isVetoed(from: MemberId, heldVersion: number, { wallMs }: Now): boolean {
+    const { view, store, options } = this.#context;
+    const { key, version } = this.#entry!; // it has been sent
+    if (from !== this.#list[0] || this.#plan.write === "async" || !view.allSupport(EXACT)) return false;
+    if (from === view.self && (store.head(this.#plan.slot, key)?.version ?? 0) > version) return false;
+    return !isTooFarAhead(heldVersion, { wallMs, skewMsMax: options.clockSkewMsMax, held: version });
   }
 
   #repair(now: Now): void {
@@ -426,16 +447,9 @@ export class WriteRound implements Task {
       for (const member of this.#list) if (!this.#storedInSync.has(member)) members.add(member);
       this.#sentMs = now.monoMs;
     }
-    for (const member of members) {
-      if (member !== view.self) {
-        this.#send(member, now);
-      } else if (!this.#isOwnDue) {
-        this.#isOwnDue = true;
-        this.#storeOwn(now);
-      }
-      if (this.#isOver) return;
-    }
-    this.#progress(now);
+    for (const member of members) if (member !== view.self) this.#send(member, now);
+    if (members.has(view.self) && !this.#isOwnDue) this.#storeOwn(now);
+    else this.#progress(now);
   }
 
   memberLost(member: MemberId, now: Now): void {

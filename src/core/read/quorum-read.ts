@@ -8,6 +8,9 @@
 // A clear is repaired in the same way. A replica that missed it gets a tombstone with the clear's version,
 // which is dropped when the clear arrives.
 //
+// An invalidation removes a value without Paxos, so a proposal that builds on the value may still win. Unless
+// all replicas report the removal, the read has Paxos decide.
+//
 // A write-back can fail in four ways (the names are statuses in a replica's reply):
 // - `newer`: a write overtook the read. The coordinator reads again.
 // - A replica cannot store the version. If it is full, the others must form the majority. If it rejects a
@@ -30,11 +33,11 @@ import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { holdsValue, PaxosPreparePhase } from "../quorum/paxos-prepare-phase.ts";
 import { PurgeAwareRead } from "../quorum/purge-aware-read.ts";
-import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
+import type { Answer, ReadRoundResult, ReadRoundSuccess } from "../quorum/read-round.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import { compareVersions, isBatched, plainEntry } from "../store/entry.ts";
+import { compareVersions, isBatched, isInvalidation, plainEntry } from "../store/entry.ts";
 import { HEAD, mayBePartial, selectsHead } from "../store/value-head.ts";
 
 /** A quorum read restarts when a concurrent write changes the key. It fails after this many rounds. */
@@ -142,6 +145,11 @@ export class QuorumRead implements Task {
       this.#completeLocally(newest, now);
       return;
     }
+    if (this.#mayBeUndone(result)) {
+      this.#newest = newest;
+      this.#prepare(now);
+      return;
+    }
     const isDead = newest !== undefined && this.#dead.has(newest.version);
     const hidden = isDead ? newestAlive(result.answers, this.#dead) : undefined;
     if (!isDead) {
@@ -159,6 +167,16 @@ export class QuorumRead implements Task {
       // no later write is lost.
       this.#settle(plainEntry({ ...hidden, version, origin, opAttempt }), now, hidden.version);
     }
+  }
+
+  /**
+   * Whether a replica may hold or accept a proposal that builds on the value which the read finds
+   * invalidated.
+   */
+  #mayBeUndone({ newest, answers, isComplete }: ReadRoundSuccess): boolean {
+    if (this.#request.mode !== "quorum" || !isInvalidation(newest)) return false;
+    const isOnAll = isComplete && answers.every(({ reply }) => reply.entry?.value === undefined);
+    return !isOnAll && this.#context.view.allSupport(EXACT);
   }
 
   #isPartial(entry: Entry | undefined): boolean {

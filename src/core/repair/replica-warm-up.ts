@@ -182,7 +182,7 @@ export class ReplicaWarmUp {
         // After overlapping ring changes a slot can have few sources although only one replica was lost.
         const isVouched =
           canVouch({ trusted: copied, replicas: previous.copies }) ||
-          (!this.#mayAllHaveRestarted(slot, ring) && !this.#isQuorumLost(slot, ring, sources - copied));
+          (this.#parts.loaded?.isFullRestart !== true && !this.#isQuorumLost(slot, ring, sources - copied));
         if (isVouched && slots.isGained(slot) && this.#hasCopiedAllStaying(slot, ring))
           slots.copiedVersions.add(slot, this.#parts.store, at);
         if (!isVouched && this.#hasSnapshots()) this.#unsourcedSlots.push(slot);
@@ -190,15 +190,6 @@ export class ReplicaWarmUp {
       },
     });
     this.copy.advance(now);
-  }
-
-  /** With one replica, every start counts as a full restart, unless a member has supplied the slot. */
-  #mayAllHaveRestarted(slot: Slot, ring: Ring): boolean {
-    if (this.#parts.loaded?.isFullRestart !== true) return false;
-    const isSupplied =
-      ring.copies === 1 && this.#holders.ofFilling(slot, ring).some((id) => this.copy?.hasCopied(slot, id));
-    mark("only copy taken from an older ring", isSupplied);
-    return !isSupplied;
   }
 
   /** If not, another replica may hold a newer proposal, which can still win over the copied version. */

@@ -8,7 +8,8 @@
 // cutoff for its key is pending (`pending-cutoffs.ts`), and loses the version with its next write after that.
 //
 // A copied or renamed value has its base under another key, on other nodes. It brings that base's data
-// version along, and keeps it until its next write, whether or not a cutoff is pending.
+// version along, and keeps it until its next write, whether or not a cutoff is pending. A whole `clear`
+// empties groups of slots one by one, each up to its own version, so it first announces one cutoff for all.
 
 import type { Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -27,6 +28,7 @@ import {
 import { isPrepared, isRecordKey, plainEntry } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { HEAD } from "../store/value-head.ts";
+import { isForgettingVersion } from "./clear-after-majority-loss.ts";
 import type { PendingCutoffs } from "./pending-cutoffs.ts";
 import { mapPrepared, readPrepared } from "./write-intents.ts";
 
@@ -83,10 +85,13 @@ function derivedValue<C extends Content>(
   if (isOwnLoad(content, base) || isLoadPlaceholder(content)) return content;
   const source = copySourceOf(content);
   if (source !== undefined) {
-    // An invalidation of both keys has overtaken the copy. Others concern only what this key held before.
-    if (store.invalidations.versionFor(key.slice(0, source.sharedLength), format, value) >= source.version)
+    // A removal of both keys has overtaken the copy. Others concern only what this key held before.
+    const cleared = store.clearedVersion(slot);
+    const isCleared = cleared >= source.version && !isForgettingVersion(cleared);
+    const shared = store.invalidations.versionFor(key.slice(0, source.sharedLength), format, value);
+    if (shared >= source.version || (isCleared && cutoffs.mayCoverAll(source.version)))
       return { ...content, value: undefined, format: 0, expiresAt: 0 };
-    const past = Math.max(pastCutoff(key, content, store), store.clearedVersion(slot));
+    const past = Math.max(pastCutoff(key, content, store), cleared);
     return { ...content, value: withoutCopyMark(value, Math.max(source.version, past + 1)) };
   }
   // The value may have been imported, along with its header.
@@ -111,6 +116,11 @@ function pastCutoff(key: string, { format, value }: Content, { invalidations }: 
 function isOwnLoad({ format, value }: Content, base: Entry | undefined): boolean {
   if (base === undefined || !isFromLoader({ format, value })) return false;
   return [base.version, dataVersionOf(base)].includes(dataVersionOf({ format, value, version: 0 }));
+}
+
+/** Whether the value, or write intent, would survive an invalidation of one of its base's tags. */
+export function dropsTags(entry: Entry, base: Entry): boolean {
+  return entry.value !== undefined && tagsIn(base).some((tag) => !tagsIn(entry).includes(tag));
 }
 
 function tagsIn({ format, value }: Content): readonly number[] {

@@ -14,7 +14,6 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import { STORED_VERSIONS_MAX } from "../messages/limits.ts";
 import type {
   Decide,
@@ -71,7 +70,7 @@ export class PaxosAcceptor {
    * @param readsHistory Whether the proposer's release can read the reply's `history`.
    */
   promise(request: PromiseRequest, now: Now, readsHistory = true): PromiseReply {
-    const { store, promises, purges, clock, clockSkewMsMax: skewMsMax } = this.#parts;
+    const { store, promises, purges, clock } = this.#parts;
     const read = this.#replica.readStored({ ...request, kind: "read" });
     const { key, version, origin } = request;
     const slot = slotOfKey(key);
@@ -94,7 +93,7 @@ export class PaxosAcceptor {
     const promised = promises.mayStore(slot, key, { version, origin }) ? 0 : promises.of(slot, key);
     const limit = Math.max(held, read.clearedVersion, promised);
     // Refuse a Paxos ballot dated far in the future. Promising it would block proposers with correct clocks.
-    if (isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: limit }))
+    if (this.#replica.isTooFarAhead(slot, request, now))
       return { ...reply, status: REFUSED.clockSkew, entry: undefined, counts: false };
     clock.observe(version, now.wallMs);
     if (version <= limit) return { ...reply, refusedBy: limit };
@@ -254,7 +253,7 @@ export class PaxosAcceptor {
       cutoff === 0 &&
       !isCleared &&
       !this.#mayMissRetiredRule(message, slot) &&
-      (basis !== "held" || this.#isBase(message, held, now));
+      (basis === "held" ? this.#isBase(message, held, now) : !isBaseRemoved(message, held));
     const isAbove = isNewer && entry.version > cleared;
     // With basis "again", the proposer re-proposes an earlier write that may have missed a majority. An
     // undecided transaction may have locked the key here since, unknown to the proposer. The proposal must
@@ -358,6 +357,12 @@ export class PaxosAcceptor {
 function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
   const base = { version: baseVersion, origin: baseOrigin };
   return held?.size !== undefined && isSameVersion(held, base) && !isFromLoader(entry);
+}
+
+/** Whether the proposal builds on a value that this replica may have reported as invalidated. */
+function isBaseRemoved({ basis, hadValue, baseVersion }: Decide, held: EntryHead | undefined): boolean {
+  if (basis === "again" || !hadValue || held?.version !== baseVersion) return false;
+  return held.size === undefined && held.opClient === NO_CLIENT;
 }
 
 /**

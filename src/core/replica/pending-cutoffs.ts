@@ -14,7 +14,7 @@
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { databaseOf } from "../../base/keys/redis-key-encoding.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import { wallMsOf } from "../cluster/hybrid-clock.ts";
+import { type HybridClock, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { DATA_VERSIONS } from "../messages/capabilities.ts";
 import type { PendingCutoff } from "../messages/replicas.ts";
@@ -43,6 +43,7 @@ export interface Announcement extends Scope, Pick<PendingCutoff, "origin" | "id"
 
 export interface PendingCutoffsParts {
   readonly store: Store;
+  readonly clock: HybridClock;
   readonly view: ClusterView;
   readonly outbox: Outbox;
   /** The monotonic time at which this node started. */
@@ -54,6 +55,8 @@ export interface PendingCutoffsParts {
 export class PendingCutoffs {
   readonly #parts: PendingCutoffsParts;
   #pending: Announcement[] = [];
+  /** The highest cutoff that was announced for all keys. */
+  #versionOfAll = 0;
 
   constructor(parts: PendingCutoffsParts) {
     this.#parts = parts;
@@ -69,6 +72,12 @@ export class PendingCutoffs {
       (each) =>
         (each.version === VERSION_UNCHOSEN || each.version >= dataVersion) && includes(each, slot, key),
     );
+  }
+
+  /** Whether a removal of all keys, pending or past, may cover data of this version. */
+  mayCoverAll(dataVersion: number): boolean {
+    const isOpen = (each: Announcement): boolean => each.version === VERSION_UNCHOSEN && isAll(each);
+    return this.#versionOfAll >= dataVersion || this.#pending.some(isOpen);
   }
 
   /**
@@ -95,6 +104,10 @@ export class PendingCutoffs {
     if (announcement.version !== VERSION_UNCHOSEN) return;
     announcement.version = Math.max(version, NO_CUTOFF);
     for (const member of announcement.told) this.send(announcement, member, now);
+    if (!isAll(announcement)) return;
+    this.#versionOfAll = Math.max(this.#versionOfAll, version);
+    // The clears that follow, and so all later writes, must lie above it.
+    this.#parts.clock.observe(version, now.wallMs);
   }
 
   send(announcement: Announcement, member: MemberId, now: Now): void {
@@ -119,9 +132,10 @@ export class PendingCutoffs {
   }
 
   received(message: PendingCutoff, now: Now): void {
-    const known = this.#pending.find(({ id, origin }) => id === message.id && origin === message.origin);
-    if (known === undefined) this.#add(message, now);
-    else if (message.version !== VERSION_UNCHOSEN) this.close(known, message.version, now);
+    const known =
+      this.#pending.find(({ id, origin }) => id === message.id && origin === message.origin) ??
+      this.#add({ ...message, version: VERSION_UNCHOSEN }, now);
+    if (message.version !== VERSION_UNCHOSEN) this.close(known, message.version, now);
   }
 
   /** Drops the announcements that are too old, or whose cutoff the store has applied. */
@@ -156,6 +170,10 @@ export class PendingCutoffs {
       if (store.clearedVersion(slot) < version && view.ring.isReplica(slot, view.self)) return false;
     return true;
   }
+}
+
+function isAll({ prefixes, firstSlot, lastSlot }: Scope): boolean {
+  return prefixes.length === 0 && firstSlot === ALL_KEYS.firstSlot && lastSlot === ALL_KEYS.lastSlot;
 }
 
 function includes({ prefixes, firstSlot, lastSlot }: Scope, slot: Slot, key: string): boolean {

@@ -19,7 +19,8 @@
 //    deduplication table must be complete since the operation began.
 // 5. A new write is refused if its deadline has passed, or if its version comes from a clock too far ahead
 //    and does not follow the held version. A version that other replicas already hold is accepted however far
-//    ahead it is: otherwise the replicas could never converge.
+//    ahead it is: otherwise the replicas could never converge. So is the cutoff of a clear or an
+//    invalidation, which has to exceed entries that only other nodes hold.
 // 6. A write refused for a reason other than its version (ring, clock, deadline) may still be acknowledged by
 //    the other replicas. So its slot is flagged for anti-entropy. Hinted handoff is not enough, because the
 //    node that keeps the hint may fail before delivering it.
@@ -341,7 +342,7 @@ export class Replica {
     if (request.notAfter !== NO_DEADLINE && now.monoMs > request.notAfter) return "late";
     // Reject a version that is dated too far in the future. This node's own writes are exempt. They take
     // their versions from the local clock, or from versions that other nodes have already accepted.
-    if (from !== view.self && purpose === "client" && this.#isTooFarAhead(slot, entry, now)) {
+    if (from !== view.self && purpose === "client" && this.isTooFarAhead(slot, entry, now)) {
       const aheadMs = Math.round((entry.version - stampOf(now.wallMs)) / 4096);
       outbox.event({ type: "versionRefused", member: from, aheadMs });
       return "clock";
@@ -349,17 +350,25 @@ export class Replica {
     return undefined;
   }
 
-  /** Whether the version is too far ahead of both this node's wall clock and the key's stored version. */
-  #isTooFarAhead(slot: Slot, { key, version }: Entry, { wallMs }: Now): boolean {
-    const { store, clockSkewMsMax: skewMsMax } = this.#parts;
+  /**
+   * Whether the version is too far ahead of this node's clock, and of every version that it has to exceed.
+   */
+  isTooFarAhead(slot: Slot, { key, version }: Pick<Entry, "key" | "version">, { wallMs }: Now): boolean {
+    const { store, promises, clockSkewMsMax: skewMsMax } = this.#parts;
     if (!isTooFarAhead(version, { wallMs, skewMsMax, held: 0 })) return false;
-    const held = store.head(slot, key)?.version ?? Math.max(store.floor(slot), store.clearedVersion(slot));
+    const own = store.head(slot, key)?.version ?? store.floor(slot);
+    const held = Math.max(
+      own,
+      promises.of(slot, key),
+      store.clearedVersion(slot),
+      store.invalidations.newestVersion,
+    );
     return isTooFarAhead(version, { wallMs, skewMsMax, held });
   }
 
   /** Removes the slots' entries up to `request.version`. Version 0 only asks for their newest version. */
   clear(request: ClearReplica, now: Now): ClearReplicaReply {
-    const { store, view, clock, clockSkewMsMax: skewMsMax, operations, slots: states } = this.#parts;
+    const { store, view, clock, operations, slots: states } = this.#parts;
     const { slots, version, opClient, opSeq, attempt } = request;
     const refusal = { kind: "clearReplicaReply", id: request.id, counts: slots.map(() => false) } as const;
     const isOtherRing = view.ring === undefined || request.ringId !== view.ring.id;
@@ -367,9 +376,9 @@ export class Replica {
       (most, slot) => Math.max(most, store.newest(slot)),
       this.#parts.promises.newest(),
     );
-    if (isOtherRing || isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: newest })) {
+    if (isOtherRing) {
       if (version !== VERSION_UNCHOSEN) for (const slot of slots) states.flagForRepair(slot);
-      return { ...refusal, status: isOtherRing ? REFUSED.otherRing : REFUSED.clockSkew, newest: 0, known: 0 };
+      return { ...refusal, status: REFUSED.otherRing, newest: 0, known: 0 };
     }
     const { fence, version: known } = operations.find(opClient, opSeq);
     // Advance the clock even if the clear is refused: another replica may have applied this version.

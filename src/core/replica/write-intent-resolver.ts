@@ -21,6 +21,8 @@ export interface PreparedValues {
    * committed, with the old value if it aborted or is undecided, or with `undefined` if its state is unknown.
    */
   read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void;
+  /** Aborts the transaction of the write intent unless it has committed, and tells the key's replicas. */
+  abort(entry: Entry, now: Now): void;
   /** Calls `then` once the entry's transaction is decided, or at `untilMs`. */
   whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void;
 }

@@ -96,6 +96,14 @@ export function invalidatedEntryOf(entry: Entry): Entry {
   return tombstoneOf({ ...entry, origin, opClient: NO_CLIENT, opSeq: 0, opAttempt: 0 });
 }
 
+/**
+ * Whether the entry looks like the result of {@link invalidatedEntryOf}, which no round of Paxos has decided.
+ */
+export function isInvalidation(entry: Entry | undefined): boolean {
+  if (entry === undefined || entry.value !== undefined) return false;
+  return entry.opClient === NO_CLIENT && entry.format === 0 && entry.origin >= INVALIDATED_ORIGIN_STEP;
+}
+
 /** Copies an entry into the usual hidden class. One that a spread has made would deoptimize the store. */
 export function plainEntry(entry: Entry): Entry {
   const { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt } = entry;

@@ -69,6 +69,7 @@ export class InvalidationTable {
   #tagged: Stamp = { version: 0, seq: 0 };
   #retired: Stamp = { version: 0, seq: 0 };
   #retiredTotal = 0;
+  #newestVersion = 0;
   #size = 0;
   #seq = 0;
   #scansBegun = 0;
@@ -86,6 +87,13 @@ export class InvalidationTable {
   /** The highest version of a rule that this node or a peer has retired; 0 for none. */
   get retiredVersion(): number {
     return this.#retired.version;
+  }
+
+  /**
+   * The highest version of any rule. It lies in the future if the cluster holds an entry of a wrong clock.
+   */
+  get newestVersion(): number {
+    return this.#newestVersion;
   }
 
   get retiredTotal(): number {
@@ -140,6 +148,8 @@ export class InvalidationTable {
     const before = this.#seq;
     for (const [index, tag] of tags.entries()) this.#addTag(tag, checksums?.[index] ?? 0);
     for (const [prefix, version] of prefixes) this.#addPrefix(prefix, version);
+    for (const [, version] of [...tags, ...prefixes])
+      this.#newestVersion = Math.max(this.#newestVersion, version);
     if (taggedVersion > this.#tagged.version) this.#tagged = { version: taggedVersion, seq: ++this.#seq };
     return this.#seq > before;
   }

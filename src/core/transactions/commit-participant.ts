@@ -8,12 +8,14 @@
 //
 // An operation that finds a prepared value follows these rules:
 // 1. A read looks up the record. Without one the transaction is undecided, and the read returns the old
-//    value.
+//    value. If that was invalidated, the read aborts the transaction, which must not commit on top of a miss.
 // 2. A conditional write waits for the decision. After `ABORT_AFTER_MS` a replica of the key forces it: it
 //    writes "aborted" to the record, or learns the existing outcome.
 // 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
 // 4. No plain write, hint or slot copy is stored over the prepared value (`blocks`). So no key changes
 //    between the moment when all are prepared and the decision.
+// 5. If a newer write has reached other replicas, Paxos cannot finish it past the prepared value, and the
+//    transaction may be waiting for that very round. The proposer therefore aborts the transaction.
 //
 // Each replica commits or rolls back its own copy, as `replica/write-intents.ts` describes.
 //
@@ -199,16 +201,26 @@ export class CommitParticipant implements PreparedValues {
       return;
     }
     const prepared = readPrepared(entry.value?.slice());
+    const decided = (outcome: TransactionOutcome | undefined, at: Now): void =>
+      then(outcome && { entry: this.#unlessInvalidated(settledEntry(entry, outcome)) }, at);
     this.#readRecordOrLost(prepared, now, (outcome, at) => {
-      if (outcome === "unknown") then(undefined, at);
-      else if (outcome !== undefined)
-        then({ entry: this.#unlessInvalidated(settledEntry(entry, outcome)) }, at);
-      else then({ entry: this.#unlessInvalidated({ ...entry, ...prepared.before }) }, at);
+      const before = { ...entry, ...prepared.before };
+      const untilMs = at.monoMs + this.#parts.requestMsMax;
+      if (outcome !== undefined) decided(outcome === "unknown" ? undefined : outcome, at);
+      else if (this.#unlessInvalidated(before) === before) then({ entry: before }, at);
+      else this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
     });
   }
 
   whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void {
     this.#openFor(readPrepared(entry.value), now).waiting.push({ untilMs, then });
+  }
+
+  abort(entry: Entry, now: Now): void {
+    const prepared = readPrepared(entry.value);
+    const open = this.#openFor(prepared, now);
+    open.keys.add(entry.key);
+    if (!open.isAsked) this.#forceDecision(prepared.record, open, now);
   }
 
   #openFor({ record, preparedMs }: Pick<Prepared, "record" | "preparedMs">, now: Now): Open {

@@ -2,13 +2,15 @@
 // retry that a majority recognises, a write that found nothing to change, or a commit. Such a result is final
 // once a majority holds the key's entry. The acknowledgement waits until the other replicas hold it too.
 //
-// The check only reads, and leaves the copying to hinted handoff. Writing the entry again under a new version
-// would compete with the key's other writers, and block them for as long as one replica is silent.
+// A replica that answers without the entry has usually promised a higher ballot, and would refuse a hint. So
+// Paxos writes the entry again, to a quorum. Waiting for all in that round would block the key's other
+// writers for as long as one replica is silent.
 
 import type { Slot } from "../../base/ids.ts";
-import { HEADS } from "../messages/capabilities.ts";
+import { EXACT, HEADS } from "../messages/capabilities.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
+import { PaxosPreparePhase } from "../quorum/paxos-prepare-phase.ts";
 import { type Answer, askAgainMs, ReadRound, type ReadRoundSuccess } from "../quorum/read-round.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import type { Now } from "../state-machine.ts";
@@ -55,8 +57,7 @@ export class AllReplicasCheck implements Task {
   }
 
   #compare({ answers, newest, isComplete }: ReadRoundSuccess, now: Now): void {
-    const { view, hints, slots } = this.#context;
-    const { key, slot, deadlineMs } = this.#plan;
+    const { view } = this.#context;
     this.#target ??= newest;
     const target = this.#target;
     // Each replica drops tombstones on its own schedule, so versions matter only while one has a value.
@@ -64,16 +65,23 @@ export class AllReplicasCheck implements Task {
     const isGone = answers.every(({ reply }) => reply.entry?.value === undefined);
     const isCurrent = ({ reply: { entry } }: Answer): boolean =>
       isGone || (entry !== undefined && target !== undefined && compareVersions(entry, target) >= 0);
-    const behind = answers.filter((answer) => !isCurrent(answer)).map(({ member }) => member);
-    if (isComplete && behind.length === 0 && answers.every(({ reply }) => reply.counts)) {
+    const isAnyBehind = !answers.every(isCurrent);
+    if (isComplete && !isAnyBehind && answers.every(({ reply }) => reply.counts)) {
       this.#done(true, now);
       return;
     }
     // At the first read, the entry may merely be on its way.
-    for (const member of this.#rounds > 0 ? behind : []) {
-      if (member === view.self) slots.flagForRepair(slot);
-      else hints.add(member, { key, slot }, now);
+    if (this.#rounds > 0 && isAnyBehind && view.allSupport(EXACT)) {
+      const version = newest?.version ?? 0;
+      const plan = { ...this.#plan, asked: undefined, rejectedVersion: version };
+      new PaxosPreparePhase(this.#context, plan, version, (_, at) => this.#readAgainLater(at)).start(now);
+    } else {
+      this.#readAgainLater(now);
     }
+  }
+
+  #readAgainLater(now: Now): void {
+    const { deadlineMs } = this.#plan;
     this.#context.register(this);
     this.#context.wake(this, Math.min(deadlineMs, now.monoMs + askAgainMs(this.#rounds++)));
   }

@@ -41,6 +41,15 @@ describe("LiveClusterView", () => {
 
     expect([view.own.ringState, view.isFullRestart]).toEqual(["warming", false]);
   });
+
+  test("isFullRestart is false on a node that joins a running cluster with one replica", () => {
+    const cluster = MiniCluster.settled(hashes, ["a"], { replicas: 1 });
+    const view = cluster.start("b", { replicas: 1, probationMs: 60_000 }).view as LiveClusterView;
+
+    cluster.runUntil(() => view.ring !== undefined);
+
+    expect(view.isFullRestart).toBe(false);
+  });
 });
 
 test("leave releases the process at once when a later one takes its name before the handoff ends", () => {

@@ -44,6 +44,7 @@ describe("LoadLeases", () => {
     outbox = new Outbox(() => undefined);
     loads = new LoadLeases({
       outbox,
+      isReplica: () => true,
       writePlaceholder: (_key, now, then) => then(++version, now),
       find: (_key, now, then) => then(isKnown ? { entry: held } : undefined, now),
     });
@@ -67,6 +68,7 @@ describe("LoadLeases", () => {
     const writes: ((result: "noQuorum", now: Now) => void)[] = [];
     loads = new LoadLeases({
       outbox,
+      isReplica: () => true,
       writePlaceholder: (_key, _now, then) => writes.push(then),
       find: (_key, now, then) => then({ entry: undefined }, now),
     });

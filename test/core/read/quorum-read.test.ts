@@ -4,6 +4,7 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
+import { invalidatedEntryOf } from "../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, type FixtureOptions, SELF, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
@@ -18,7 +19,7 @@ const bytes = (text: string) => new TextEncoder().encode(text);
 const valued = (key: string, text: string, ms: number) =>
   entry({ key, value: bytes(text), format: 1, version: version(ms) });
 const tombstone = (key: string, ms: number) =>
-  entry({ key, value: undefined, format: 0, version: version(ms) });
+  entry({ key, value: undefined, format: 0, version: version(ms), opClient: 8, opSeq: ms });
 
 describe("QuorumRead", () => {
   test("returns a majority's newest entry, and writes it back to a stale replica", () => {
@@ -79,6 +80,29 @@ describe("QuorumRead", () => {
     expect(trio.entryIn("a", "k")).toBeUndefined();
     trio.write("k", setTo("new"));
     expect(textOf(trio.reply(trio.get("k")))).toBe("new");
+  });
+
+  test("keeps missing an invalidated key when a silent replica holds a proposal that built on it", () => {
+    const trio = new Trio(hashes);
+    for (const member of ["a", "b"]) trio.put(member, invalidatedEntryOf(valued("k", "tagged", 1)));
+    trio.put("c", valued("k", "proposed", 2));
+    trio.lost.add("c");
+    const id = trio.get("k");
+    trio.run(100);
+    expect(textOf(trio.reply(id))).toBeUndefined();
+
+    trio.lost.clear();
+    trio.lost.add("b");
+
+    expect(textOf(trio.reply(trio.get("k")))).toBeUndefined();
+  });
+
+  test("writes nothing when all replicas have invalidated the key", () => {
+    const trio = new Trio(hashes);
+    for (const member of ["a", "b", "c"]) trio.put(member, invalidatedEntryOf(valued("k", "tagged", 1)));
+
+    expect(textOf(trio.reply(trio.get("k")))).toBeUndefined();
+    expect(trio.sent.map(({ message }) => message.kind)).toEqual(["read", "read"]);
   });
 
   test("counts a replica as holding a tombstone when its floor is above that version", () => {

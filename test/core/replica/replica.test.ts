@@ -457,7 +457,7 @@ describe("Replica.clear", () => {
     },
   );
 
-  test("refuses a version from a clock too far ahead", () => {
+  test("applies a version from the future, which another replica's entry may need", () => {
     const { replica, ring, store } = makeFixture(hashes);
     const clear = {
       kind: "clearReplica",
@@ -468,7 +468,7 @@ describe("Replica.clear", () => {
       ...NO_OPERATION,
     } as const;
 
-    expect(replica.clear(clear, at(10)).status).toBe("ring");
-    expect(store.clearedVersion(SLOT)).toBe(0);
+    expect(replica.clear(clear, at(10)).status).toBe("ok");
+    expect(store.clearedVersion(SLOT)).toBe(clear.version);
   });
 });

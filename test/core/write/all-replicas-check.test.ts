@@ -37,6 +37,7 @@ test.each(CHANGES)(
     const { trio, retry } = retryWithoutThird(change);
 
     trio.waiting.length = 0;
+    trio.isLost = (to, { kind }) => to === "c" && kind !== "read";
     trio.release("c");
     trio.run(2_000);
 
@@ -44,7 +45,21 @@ test.each(CHANGES)(
   },
 );
 
-test("A retried set to all replicas waits for one that lacks it until the value has expired on all others", () => {
+test.each(CHANGES)(
+  "A retried $type to all replicas reaches one that lacks it and has promised a higher ballot",
+  (change) => {
+    const { trio, retry } = retryWithoutThird(change);
+    const kept = trio.waiting.filter(({ message }) => message.kind === "promise" || message.kind === "read");
+    trio.waiting.splice(0, Number.POSITIVE_INFINITY, ...kept);
+
+    trio.release("c");
+    trio.run(300);
+
+    expect(trio.reply(retry)).toMatchObject({ kind: "written" });
+  },
+);
+
+test("A retried set to all replicas waits for one that lacks it until the value is gone from all others", () => {
   const trio = new Trio(hashes, undefined, { hasPaxos: true });
   const key = trio.keyOf("a");
   const change = { ...setTo("1"), ttlMs: 500 };
@@ -54,10 +69,10 @@ test("A retried set to all replicas waits for one that lacks it until the value 
   const retry = trio.write(key, change, { opSeq: 99, attempt: 2, write: "all" });
 
   trio.a.store.sweep(expiredMs, 100);
-  trio.run(300);
+  trio.run(20);
   expect(trio.reply(retry)).toBeUndefined();
 
-  trio.node("b").store.sweep(expiredMs, 100);
   trio.run(300);
+  expect(trio.entryIn("b", key)).toMatchObject({ value: undefined });
   expect(trio.reply(retry)).toMatchObject({ kind: "written" });
 });
