@@ -25,6 +25,7 @@ jobs:
       - run: npm ci
       # A failure prints the command that repeats it.
       - run: npm run sim -- --from "$(date +%y%m%d)000" --seeds 20 --once --workers 4 --keep-going
+      - run: npm run sim -- races --seed "$(date +%y%m%d)" --runs 20
 
   soak:
     name: npm run test:soak

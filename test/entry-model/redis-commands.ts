@@ -158,8 +158,7 @@ export const REDIS_COMMANDS: Readonly<Record<Kind, Commands>> = {
     ...STRINGS,
     "append $key tail": text((held) => `${held}tail`),
     "setrange $key 0 to": text((held) => `to${held.slice(2)}`),
-    // Every text begins with "t" or "u", which differ in this bit.
-    "setbit $key 7 1": needingKey(text((held) => `u${held.slice(1)}`)),
+    "setbit $key 7 1": text((held) => String.fromCharCode(held.charCodeAt(0) | 1) + held.slice(1)),
   },
   counter: {
     ...STRINGS,

@@ -94,7 +94,9 @@ const HELD_BYTES_MAX = 8 * 1024 * 1024;
 export class Connections {
   /** Set by a scenario that charges for processor time. */
   processors: Processors | undefined;
-  /** Set to take the order of deliveries over from the network (`races/`). Returns whether it took the frame. */
+  /**
+   * Set to take the order of deliveries over from the network (`races/`). Returns whether it took the frame.
+   */
   maybeHold: ((frame: HeldFrame) => boolean) | undefined;
   readonly late = new LateDeliveries();
   readonly #queue: EventQueue;

@@ -7,6 +7,7 @@ import type { Operands } from "../../entry-model/operands.ts";
 import { FLUSHES, REDIS_COMMANDS, wordsOf } from "../../entry-model/redis-commands.ts";
 import { SDK_CALLS, type SdkCall } from "../../entry-model/sdk-calls.ts";
 import { send } from "../../support/redis-words.ts";
+import { EPOCH_MS } from "../clock.ts";
 import type { Caller, Entrance } from "./cluster.ts";
 
 const MINUTE_MS = 60_000;
@@ -105,7 +106,7 @@ export async function perform(
 }
 
 function withoutTimes(key: string, value: unknown): unknown {
-  return key === "expiresAt" || key === "version" ? undefined : value;
+  return key === "version" || (typeof value === "number" && value > EPOCH_MS) ? undefined : value;
 }
 
 async function command(

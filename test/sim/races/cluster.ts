@@ -1,5 +1,6 @@
-// The simulated cluster in which races run one after another, each on new keys of the same slots. Its nodes are
-// named by their role for the first key: the replicas r1, r2, ..., the node `out` without a copy, and `new`.
+// The simulated cluster in which races run one after another, each on new keys of the same slots. Its nodes
+// are named by their role for the first key: the replicas r1, r2, ..., the node `out` without a copy, and
+// `new`.
 
 import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
@@ -29,7 +30,9 @@ const NEWCOMER = "n9";
 export interface Setting {
   readonly write: WriteMode;
   readonly replicas: number;
-  /** The node with the fastest clock, which draws the highest versions: the first replica or the last node. */
+  /**
+   * The node with the fastest clock, which draws the highest versions: the first replica or the last node.
+   */
   readonly ahead: "r1" | "out";
   /** Decides the keys' slots. */
   readonly seed: number;

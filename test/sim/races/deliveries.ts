@@ -1,6 +1,7 @@
-// Holds the frames of a race, and delivers them one at a time. Each direction between two processes is a *link*
-// that keeps its order, as TCP does. A script names the link of each delivery; after its end, the oldest frame
-// goes first. Timers fire only while no frame waits, so nothing times out merely because it was held.
+// Holds the frames of a race, and delivers them one at a time. Each direction between two processes is a
+// *link* that keeps its order, as TCP does. A script names the link of each delivery; after its end, the
+// oldest frame goes first. Timers fire only while no frame waits, so nothing times out merely because it was
+// held.
 
 import { isGossip } from "../../../src/core/messages/members.ts";
 import type { Message } from "../../../src/core/messages/message.ts";

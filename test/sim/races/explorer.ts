@@ -1,5 +1,5 @@
-// Explores races: runs each in many orders of its frames, and judges every run. A fault is reported with a short
-// script of deliveries, which `replay` runs again on a new cluster.
+// Explores races: runs each in many orders of its frames, and judges every run. A fault is reported with a
+// short script of deliveries, which `replay` runs again on a new cluster.
 
 import { prngFor } from "../randomness.ts";
 import { Violation } from "../violation.ts";

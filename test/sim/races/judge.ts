@@ -95,11 +95,16 @@ function hasReads({ sides, states }: SerialRun, race: Race, calls: readonly Call
 /** Whether a call that is not atomic explains the entries, each of which fits an order of its own. */
 function isSplit({ calls }: Race, final: State, orders: readonly SerialRun[]): boolean {
   const isPerKey = calls.some((name) => PER_KEY.test(name));
-  // COPY reads one key and then writes the other. Only a removal of both must not be undone by that.
+  // COPY reads one key and then writes the other, which may have changed meanwhile.
   const isCopy = calls.some((name) => name.startsWith("copy"));
   const areBothOnTwo = calls.every((name) => hasTwoKeys(name) || PER_KEY.test(name));
   if (!areBothOnTwo || !(isPerKey || isCopy)) return false;
-  const mayBeOld = isCopy && !calls.some((name) => /^(clear|invalidateTags|flush)/.test(name));
-  const fits = (key: number) => orders.some(({ states }) => states.at(-1)![key] === final[key]);
-  return fits(0) && (mayBeOld || fits(1));
+  const isRemoval = calls.some((name) => /^(clear|invalidateTags|flush)/.test(name));
+  // A removal may pass a key before the other call writes it. But a copied value keeps its age.
+  const mayBePassed = isRemoval && !calls.some((name) => /copy|rename/.test(name));
+  const fits = (key: number) =>
+    orders.some(({ states }) =>
+      states.slice(mayBePassed ? 1 : -1).some((state) => state[key] === final[key]),
+    );
+  return fits(0) && ((isCopy && !isRemoval) || fits(1));
 }

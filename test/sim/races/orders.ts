@@ -5,16 +5,17 @@
 //   reduction: Flanagan and Godefroid, 2005).
 // - A preemption: from some step on, the other caller's frames go first (Musuvathi and Qadeer, 2007). It does
 //   the work of many reversals, such as letting a whole call pass between two rounds of the other.
+// - A slow link, which from then on delivers only while no other can. A replica then lags by several rounds.
 //
-// Most races have too many orders. The search takes turns among schedules with one, two and three reorderings,
-// and goes beyond only when those are used up.
+// Most races have too many orders. The search takes turns among schedules with one, two and three
+// reorderings, and goes beyond only when those are used up.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { Delivery, Schedule, Step } from "./deliveries.ts";
 
 const REORDERINGS_MAX = 3;
 /** Reversing frames of one call, such as two replicas' replies, rarely matters: it counts as this many. */
-const SAME_CALLER_REORDERINGS = 3;
+const SAME_CALLER_REORDERINGS = 2;
 
 interface Candidate extends Schedule {
   readonly reorderings: number;
@@ -56,6 +57,7 @@ export class OrderSearch {
     const order = fingerprintOf(steps);
     if (this.#seen.has(order)) return;
     this.#seen.add(order);
+    this.#planSlowLinks(steps);
     const lastAt = new Map<string, number>();
     for (const [index, { target }] of steps.entries()) {
       const earlier = lastAt.get(target);
@@ -64,6 +66,15 @@ export class OrderSearch {
       this.#planPreemption(steps, index);
       if (earlier !== undefined) this.#planReversal(steps, earlier, index);
     }
+  }
+
+  #planSlowLinks(steps: readonly Step[]): void {
+    const { script, slowLink, favourite } = this.#latest!;
+    if (slowLink !== undefined) return;
+    const links = new Set(steps.slice(script.length).map(({ link }) => link));
+    // Delaying a caller's own link is a preemption.
+    for (const link of links)
+      if (!/[AB]/.test(link)) this.#plan(steps.slice(0, script.length), 1, { slowLink: link, favourite });
   }
 
   #planPreemption(steps: readonly Step[], index: number): void {
@@ -79,9 +90,7 @@ export class OrderSearch {
     if (first.link === second.link || isCause(earlier) || isUndoing) return;
     const before = steps.slice(0, later).filter((_, index) => index < earlier || isCause(index));
     const cost = first.caller === second.caller ? SAME_CALLER_REORDERINGS : 1;
-    // The overtaken frame arrives either next, or as late as it can.
-    const slowLink = this.#prng.chance(0.5) ? first.link : undefined;
-    this.#plan([...before, second], cost, { overtaken: first.link, slowLink });
+    this.#plan([...before, second], cost, { overtaken: first.link });
   }
 
   #plan(
@@ -89,12 +98,18 @@ export class OrderSearch {
     cost: number,
     rest: Omit<Candidate, "script" | "reorderings">,
   ): void {
-    const name = `${fingerprintOf(deliveries)} ${rest.favourite}`;
+    const { slowLink = this.#latest!.slowLink } = rest;
+    const name = `${fingerprintOf(deliveries)} ${rest.favourite} ${slowLink}`;
     if (this.#planned.has(name)) return;
     this.#planned.add(name);
     const reorderings = this.#latest!.reorderings + cost;
     this.#candidates[reorderings] ??= [];
-    this.#candidates[reorderings].push({ ...rest, script: deliveries.map(({ link }) => link), reorderings });
+    this.#candidates[reorderings].push({
+      ...rest,
+      slowLink,
+      script: deliveries.map(({ link }) => link),
+      reorderings,
+    });
   }
 }
 

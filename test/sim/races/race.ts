@@ -9,7 +9,9 @@ import { isCommand, operandsOf, perform, prepare, type Result, type Start } from
 import type { Entrance, RaceCluster, RaceEvent, Setting } from "./cluster.ts";
 import type { Schedule, Step } from "./deliveries.ts";
 
-/** After a write, other replicas forward the key's writes to its coordinator for 100 ms, give or take skew. */
+/**
+ * After a write, other replicas forward the key's writes to its coordinator for 100 ms, give or take skew.
+ */
 const QUIET_MS = 120;
 /** For the replication of `async` writes, and the store of a `getOrSet`. */
 const SETTLE_MS = 2;
@@ -64,7 +66,13 @@ export async function runRace(cluster: RaceCluster, race: Race, schedule: Schedu
       // A command has no effect before it arrives, so it may as well have been sent just then.
       const arrival = deliveries.done.findIndex(({ link }) => link.startsWith(`${caller.process.id} `));
       const seen = await read(caller.caches.r1, "a", episode, "one");
-      calls[side] = { result, seen, returnedStep, tookMs, beganStep: isCommand(race.kind, name) ? arrival : 0 };
+      calls[side] = {
+        result,
+        seen,
+        returnedStep,
+        tookMs,
+        beganStep: isCommand(race.kind, name) ? arrival : 0,
+      };
     };
     void enter(caller.process, call);
     await advance(cluster.world.queue, 0);
@@ -85,14 +93,16 @@ export async function runSerially(
   const results: string[] = [];
   for (const side of sides) {
     const caller = cluster.callers[side]!;
-    const call = () => perform(race.calls[side]!, caller, "r1", operandsOf(episode, side));
+    const call = () => perform(race.calls[side]!, caller, race.at[side]!, operandsOf(episode, side));
     results[side] = (await cluster.perform(caller, call)).text;
     await cluster.wait(SETTLE_MS);
     states.push(modelStateOf(episode));
   }
   const [found, expected] = [await stateOf(cluster, episode), states.at(-1)];
   if (String(found) !== String(expected))
-    throw new Error(`${JSON.stringify({ race, sides, results })} leaves ${found}, and the model ${expected}`);
+    throw new Error(
+      `${JSON.stringify({ race, sides, results })} leaves ${JSON.stringify(found)}, and the model ${expected}`,
+    );
   return { sides, results, states };
 }
 

@@ -37,7 +37,9 @@ export class SimulatedApplication implements Endpoint, VirtualProcess {
     this.loop = new ProcessLoop(name, world.queue, idle, new HostClock());
   }
 
-  /** Returns a client that is connecting. With `only`, it reaches that address alone, as by a port forward. */
+  /**
+   * Returns a client that is connecting. With `only`, it reaches that address alone, as by a port forward.
+   */
   connect(only?: string): Cache {
     const seeds = only === undefined ? this.#world.running.map(({ address }) => address) : [only];
     const options = resolveClientOptions({ seeds });

@@ -1,8 +1,8 @@
 // Runs code that uses promises, timers and clocks, such as `Cache` and the Redis server, on virtual time.
 //
-// The simulator's build replaces the product's timers and clocks by `timers.ts` and `clock.ts`, which belong to
-// the process that was entered last. Each event enters at most one process, and its promises run to their end
-// before the next event. So no callback runs in another process's name.
+// The simulator's build replaces the product's timers and clocks by `timers.ts` and `clock.ts`, which belong
+// to the process that was entered last. Each event enters at most one process, and its promises run to their
+// end before the next event. So no callback runs in another process's name.
 
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { slotOfKey } from "../../src/base/hashing/hash.ts";
+import type { Cache } from "../../src/client/api/cache.ts";
+import { stampOf } from "../../src/core/cluster/hybrid-clock.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
+import { RaceCluster } from "./races/cluster.ts";
+
+const REMOVALS: Readonly<Record<string, (cache: Cache) => Promise<unknown>>> = {
+  invalidateTags: (cache) => cache.invalidateTags("tag"),
+  "clear of a view": (cache) => cache.view("view:").clear(),
+  clear: (cache) => cache.clear(),
+};
+const KEYS = Array.from({ length: 12 }, (_, index) => `view:${index}`);
+
+test.each(Object.keys(REMOVALS))(
+  "%s removes, and later writes work, when a key has the version of a clock ten minutes ahead",
+  async (removal) => {
+    const setting = { write: "quorum", replicas: 3, ahead: "r1", seed: 1 } as const;
+    const cluster = await RaceCluster.start(setting, { hashes: await loadHashes() });
+    const [caller] = cluster.callers;
+    const cache = caller.caches.r1;
+    const slot = slotOfKey("view:early");
+    await cluster.perform(caller, () => cache.set("view:early", 1, { tags: ["tag"], write: "all" }));
+    const version = stampOf(caller.process.loop.now.wallMs + 600_000);
+    for (const { store, loop } of cluster.world.running) {
+      const entry = store!.peek(slot, "view:early");
+      if (entry !== undefined) store!.merge(slot, { ...entry, version }, loop.now.wallMs);
+    }
+
+    const values = await cluster.perform(caller, async () => {
+      await REMOVALS[removal]!(cache);
+      await Promise.all(KEYS.map((key) => cache.set(key, 1, { tags: ["tag"] })));
+      await Promise.all(KEYS.flatMap((key) => [cache.increment(key), cache.increment(`${key}:new`)]));
+      return cache.getMany(["view:early", ...KEYS]);
+    });
+
+    expect([...values.values()].filter((value) => value !== undefined)).toEqual(KEYS.map(() => 2));
+  },
+);

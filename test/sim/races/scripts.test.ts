@@ -1,0 +1,139 @@
+// Races that have broken a guarantee, each with the deliveries that did. A change of protocol can make a
+// script miss its race, so the explorer also tries other orders of each.
+
+import { expect, test } from "vitest";
+import { NodeCore } from "../../../src/core/node-core.ts";
+import type { Input, Now } from "../../../src/core/state-machine.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { budget } from "../../support/budget.ts";
+import { RaceCluster } from "./cluster.ts";
+import { Explorer } from "./explorer.ts";
+import type { Race } from "./race.ts";
+
+const USUAL = {
+  write: "quorum",
+  replicas: 3,
+  ahead: "r1",
+  seed: 1,
+  kind: "counter",
+  start: "present",
+} as const;
+const explorer = new Explorer({ hashes: await loadHashes() });
+
+const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">, script: string][] = [
+  [
+    "SET is read back when the first replica has promised a touch a higher ballot",
+    { calls: ["set $key $value", "touch"], at: ["replica", "r1"] },
+    "A > r2 set, B > r1 touch, r2 > r1 replicate, r2 > r3 replicate, r3 > r2 stored",
+  ],
+  [
+    "invalidateTags returns after a SET XX that has read the tagged value",
+    { calls: ["set $key $value exat $atS xx", "invalidateTags"], at: ["r1", "out"], start: "tagged" },
+    `B > out invalidateUpTo, out > r2 query, out > r3 query, out > r1 query,
+     r2 > out reply, r3 > out reply, r1 > out reply, out > B version,
+     B > out invalidateTags, A > r1 set, r1 > r2 decide`,
+  ],
+  [
+    "A read after invalidateTags misses for good when a transaction has prepared the key",
+    {
+      calls: ["multi mset $key $value $other $value", "invalidateTags"],
+      at: ["replica", "r1"],
+      start: "tagged",
+    },
+    "",
+  ],
+  [
+    "EXPIRE to all replicas returns at once when one gets its promise before the SET",
+    { calls: ["set $key $value", "expire $key $s"], at: ["replica", "out"], start: "absent", write: "all" },
+    `A > r2 set, B > out expire, r2 > r1 replicate, out > r1 touch, r1 > r2 stored,
+     r1 > r2 decide, r1 > r3 decide`,
+  ],
+  [
+    "RENAME leaves no value when clear() empties the target's slot first",
+    { calls: ["rename $key $other", "flush by clear()"], at: ["replica", "r1"] },
+    `A > r2 rename, r2 > r1 query, r2 > r3 query, r1 > r2 reply, r3 > r2 reply, r2 > out query, r2 > r1 query,
+     out > r2 reply`,
+  ],
+  [
+    "COPY leaves no value when FLUSHALL passes between its read and its write",
+    { calls: ["copy $key $other", "flushall"], at: ["replica", "r1"] },
+    "",
+  ],
+  [
+    "An async increment counts when it has queued behind the prepare of a RENAME",
+    { calls: ["increment", "rename $key $other"], at: ["r1", "replica"], write: "async" },
+    "",
+  ],
+  [
+    "SET to all replicas returns at once when the others hold a transaction's intent",
+    {
+      calls: ["set $key $value", "rename $key $other"],
+      at: ["replica", "replica"],
+      start: "tagged",
+      write: "all",
+      ahead: "out",
+    },
+    `A > r2 set, r2 > r1 replicate, B > r3 rename, r1 > r2 stored, r3 > r1 query, r3 > r2 query, r1 > r3 reply,
+     r3 > r1 read, r3 > r2 read, r1 > r3 reply, r3 > out read, r3 > r1 read, r3 > r2 read, out > r3 reply,
+     r1 > r3 reply, r3 > out prepare, r3 > r1 prepare, out > r1 decide, out > r2 decide, r1 > r2 decide,
+     r1 > r3 decide`,
+  ],
+  [
+    "MULTI commits when another transaction on its keys is slow to decide",
+    {
+      calls: ["multi mset $key $value $other $value", "multi msetnx $key $value $other $value"],
+      ...{ at: ["r1", "replica"], start: "absent", ahead: "out" },
+    },
+    "",
+  ],
+];
+
+test.each(SCRIPTS)("%s", async (_, given, script) => {
+  const race = { ...USUAL, ...given };
+
+  const fault = (await explorer.replay(race, script)) ?? (await explorer.explore(race, budget(200)));
+
+  expect(fault && (await explorer.describe(fault))).toBeUndefined();
+});
+
+class DeafCoordinator extends NodeCore {
+  override step(input: Input, now: Now) {
+    if (input.kind !== "peer" || input.message.kind !== "replicated") return super.step(input, now);
+    return super.step({ ...input, message: { ...input.message, status: "stored" } }, now);
+  }
+}
+
+test("The explorer finds a fault, and a script that repeats it, when refusals count as acknowledgements", async () => {
+  const broken = new Explorer({
+    hashes: await loadHashes(),
+    createNode: (...given) => new DeafCoordinator(...given),
+  });
+  const race: Race = { ...USUAL, calls: ["increment", "set $key $value"], at: ["r1", "replica"] };
+
+  const fault = await broken.explore(race, 200);
+  const text = await broken.describe(fault!);
+
+  expect(text).toContain("then the oldest frame first");
+  expect(await broken.replay(race, text)).toBeDefined();
+  expect(await explorer.replay(race, text)).toBeUndefined();
+});
+
+test("getOrSet stores its value when the client reaches only a node without a copy", async () => {
+  const cluster = await RaceCluster.start(USUAL, { hashes: await loadHashes() });
+  const [caller] = cluster.callers;
+  const key = `${cluster.nextPrefix()}a`;
+  const load = (value: string) =>
+    cluster.perform(caller, () =>
+      caller.caches.out.getOrSet(key, () => value, { ttl: 500, staleFor: 60_000 }),
+    );
+  const values: string[] = [];
+
+  for (const value of ["first", "second", "third"]) {
+    await load(value);
+    await cluster.wait(50);
+    values.push(await load("loaded again"));
+    await cluster.wait(1_000);
+  }
+
+  expect(values).toEqual(["first", "second", "third"]);
+});
