@@ -47,7 +47,7 @@ export function instrument(cache: Cache): Cache {
       } catch (error) {
         const type = typeOf(error);
         attributes["error.type"] = type;
-        // Omit the error's message: cache errors contain keys, and a loader's error can contain anything.
+        // Omit the error's message: a loader's error can contain anything.
         span.setStatus({ code: SpanStatusCode.ERROR, message: type });
         throw error;
       } finally {

@@ -1,6 +1,6 @@
 // Encodes what a database driver returned, so that Drizzle maps a hit to the same rows as a miss. It uses
 // V8's serializer, because the cache's own encoding does not tell a Buffer from a Uint8Array, and refuses
-// JSON with a `__proto__` property or a lone surrogate.
+// JSON with a `__proto__` property.
 
 import { deserialize, serialize } from "node:v8";
 import { CacheError } from "../../base/errors.ts";
