@@ -31,9 +31,8 @@ export function described(error: unknown, { operation, key, options }: FailedCal
   const message =
     error.code === "ERR_FORBIDDEN" ? error.message.replace(QUOTED_KEY, "this key") : error.message;
   const copy = amended(error, { message, details });
-  // A bad argument is found during the call itself, so the first stack shows a caller that does not await.
-  if (error.code === "ERR_INVALID_ARGUMENT" && !copy.stack?.includes("at async "))
-    copy.stack = error.stack ?? "";
+  // A bad argument is found during the call itself, so its own stack shows a caller that does not await.
+  if (error.code === "ERR_INVALID_ARGUMENT") copy.stack = `${error.stack}${framesOf(copy)}`;
   return copy;
 }
 
@@ -56,6 +55,10 @@ async function rejectionOf(error: unknown, call: FailedCall): Promise<never> {
 export function fromApplication(error: unknown): unknown {
   if (error instanceof CacheError) thrownByApplication.add(error);
   return error;
+}
+
+function framesOf({ stack }: Error): string {
+  return /\n\s+at .*/s.exec(String(stack))?.[0] ?? "";
 }
 
 function isAbortReason(error: CacheError, options: unknown): boolean {
