@@ -11,7 +11,8 @@
 // Rules 1 and 4 hold at any time for a write whose client has passed over the owner. The owner may only have
 // seemed slow, because it was waiting for another replica.
 //
-// Default reads take the same route once a node has seen `async` writes, which only the owner may have.
+// Default reads and transactions take the same route on a node that has seen or expects `async` writes, which
+// only the owner may have.
 // Rejected: waiting for a quorum meanwhile, which fails when other replicas are down.
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
@@ -26,6 +27,7 @@ import type { RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { OWNER_SILENCE_MS, SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
+import { isPreparing } from "../write/paxos-proposer.ts";
 import { REASONS } from "../write/write-result.ts";
 import { OwnerQuery, type OwnerQueryResult } from "./owner-query.ts";
 
@@ -45,23 +47,22 @@ export class OwnerHandover {
   readonly #forwards: RequestForwarding;
   /** For each owner: when it was sent the first query that no message from it has followed. */
   readonly #askedMs = new Map<MemberId, number>();
-  #hasSeenAsync = false;
+  #hasSeenAsync: boolean;
 
   constructor(requestContext: RequestContext, forwards: RequestForwarding) {
     this.#context = requestContext.context;
     this.#requestContext = requestContext;
     this.#forwards = forwards;
+    this.#hasSeenAsync = this.#context.defaultWrite === "async";
   }
 
   /** Whether the request must go through {@link hold}. */
   concerns(request: GetRequest | WriteRequest, now: Now): boolean {
-    if (request.kind === "write") {
-      // A commit is ordered by Paxos, and a large one cannot be forwarded.
-      if (request.write !== "async" || request.change.type === "commit") return false;
-      this.#hasSeenAsync = true;
-    } else if (!this.#hasSeenAsync || request.read !== "one") {
-      return false;
-    }
+    // A commit is ordered by Paxos, and a large one cannot be forwarded. Its prepares pass here instead.
+    const isAsync = request.kind === "write" && request.write === "async" && request.change.type !== "commit";
+    this.#hasSeenAsync ||= isAsync;
+    if (!this.#hasSeenAsync) return false;
+    if (request.kind === "get" ? request.read !== "one" : !isAsync && !isPreparing({ request })) return false;
     const { view } = this.#context;
     return this.#memberToAsk(request, now) !== undefined && view.allSupport(OWNER_HANDOVER);
   }

@@ -234,8 +234,8 @@ export class ClearTask implements Task {
     if (ring === undefined) return false;
     const acknowledged = [...this.#acknowledged.values()];
     // The version query stores nothing, and a replica that has restarted since cannot answer a retry of it.
-    const needed =
-      this.#context.writesToAll && this.#version !== VERSION_UNCHOSEN ? ring.copies : majorityOf(ring.copies);
+    const needsAll = this.#context.defaultWrite === "all" && this.#version !== VERSION_UNCHOSEN;
+    const needed = needsAll ? ring.copies : majorityOf(ring.copies);
     return this.#request.slots.every((slot) => {
       let count = 0;
       for (const flags of acknowledged) count += flags[slot]!;

@@ -135,11 +135,11 @@ export class InvalidateTask implements Task {
   }
 
   #hasEnough(): boolean {
-    const { view, writesToAll } = this.#context;
+    const { view, defaultWrite } = this.#context;
     if (view.ring === undefined) return false;
     if (view.ring.members.every(({ id }) => this.#answered.has(id))) return true;
     // With `--write all` it still takes effect where it can, but is not acknowledged.
-    return !(writesToAll && this.#rules !== NO_RULES) && hasMajorities(view.ring, this.#answered);
+    return !(defaultWrite === "all" && this.#rules !== NO_RULES) && hasMajorities(view.ring, this.#answered);
   }
 
   #sendRules(version: number, now: Now): void {

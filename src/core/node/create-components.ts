@@ -299,7 +299,7 @@ function createCoordinator(
       cutoffs,
       ...{ ...shared, replica, acceptor, transactions, hints, quota, options: options.replication, origin },
       isBusy: (at) => later().clients.isBusy(at),
-      writesToAll: options.defaultWrite === "all",
+      defaultWrite: options.defaultWrite,
       originOf,
       isSilentSince: (member, sinceMs) => later().heartbeats.isSilentSince(member, sinceMs),
       isRefusing: (member) => later().cluster.membership.isRefusing(member),

@@ -19,6 +19,7 @@ import type {
   ReplicateReply,
   VersionReply,
 } from "../messages/replicas.ts";
+import type { WriteMode } from "../messages/values.ts";
 import type { ReplicationOptions } from "../options.ts";
 import type { PinnedQuota } from "../quota/pinned-quota.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
@@ -84,8 +85,8 @@ export interface TaskContext {
   readonly keyChanges: AcknowledgementListener;
   readonly outbox: Outbox;
   readonly options: ReplicationOptions;
-  /** Whether the nodes run with `--write all`, which clears and invalidations follow. @default false */
-  readonly writesToAll?: boolean;
+  /** The nodes' `--write`, which clears and invalidations follow. @default "quorum" */
+  readonly defaultWrite?: WriteMode;
   /** A hash of this node's ID. It breaks ties between writes that have the same version. */
   readonly origin: number;
 

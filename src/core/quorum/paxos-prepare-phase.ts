@@ -245,7 +245,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
       return;
     }
     const { view, transactions } = this.#context;
-    if (this.#again !== undefined)
+    if (this.#tries > 1)
       for (const intent of overtakenIntents(newest, answers)) transactions.abort(intent, now);
     const list = view.ring?.preferenceList(this.#plan.slot) ?? [];
     const replicas = list.length;
@@ -499,7 +499,7 @@ function mayBeForgotten(entry: Entry, answers: readonly Answer[]): boolean {
   );
 }
 
-/** The write intents that may have blocked the write-back of `newest` (`commit-participant.ts`, rule 5). */
+/** The write intents that may have blocked an earlier try (`commit-participant.ts`, rule 5). */
 function overtakenIntents(newest: Entry | undefined, answers: readonly Answer[]): readonly Entry[] {
   if (newest === undefined) return [];
   const held = answers.flatMap(({ reply }) => reply.entry ?? []);

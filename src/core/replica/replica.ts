@@ -45,6 +45,7 @@ import type {
   ReplicateStatus,
 } from "../messages/replicas.ts";
 import {
+  BEGUN_BEFORE_START,
   BEGUN_UNKNOWN,
   NO_CLIENT,
   NO_DEADLINE,
@@ -388,7 +389,7 @@ export class Replica {
       for (const slot of slots) if (version > store.clearedVersion(slot)) states.flagForRepair(slot);
       return { ...refusal, status: "fenced", newest: 0, known };
     }
-    const counts = this.#countsForClear(request, known);
+    const counts = this.#countsForClear(request, known, now);
     if (version === VERSION_UNCHOSEN) {
       if (opClient !== NO_CLIENT) operations.fence(opClient, opSeq, attempt);
     } else {
@@ -403,14 +404,18 @@ export class Replica {
    * For each hash slot, whether this replica's reply to a clear request counts towards the quorum. The
    * replica must be in sync for the slot. A request with version 0 also asks whether the clear already ran. A
    * replica with no record of the clear may have missed it, if the request is a retry or the slot is newly
-   * gained. That replica counts only if it has been in sync since the client's call began.
+   * gained. That replica counts only if it has been in sync since the client's call began, or if the slot's
+   * last clear is older than the call.
    */
-  #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
-    const { slots: states, operations } = this.#parts;
+  #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number, now: Now): boolean[] {
+    const { slots: states, operations, store, clockSkewMsMax } = this.#parts;
     const isTold = version !== VERSION_UNCHOSEN || known > 0;
     if (!isTold && attempt > 1 && operations.hasDroppedSince(begunAt)) return slots.map(() => false);
+    const ageMs = now.monoMs - begunAt + clockSkewMsMax;
+    const begunVersion = begunAt > BEGUN_BEFORE_START ? stampOf(now.wallMs - ageMs) : 0;
     return slots.map((slot) => {
-      const canTell = isTold || (attempt <= 1 && !states.isNewcomer(slot));
+      const canTell =
+        isTold || (attempt <= 1 && !states.isNewcomer(slot)) || store.clearedVersion(slot) < begunVersion;
       return canTell ? states.isInSync(slot) : states.isInSyncSince(slot, begunAt);
     });
   }

@@ -435,9 +435,9 @@ describe("Replica.clear", () => {
     { what: "a start", isChange: false },
     { what: "a change of the ring", isChange: true },
   ])(
-    "does not count towards the quorum of a retry that began before $what brought the slot (4)",
+    "counts for a retry that began before $what brought the slot only if its last clear is older (4)",
     ({ isChange }) => {
-      const { replica, slots, ring } = makeFixture(hashes);
+      const { replica, slots, ring, store } = makeFixture(hashes);
       slots.reset();
       slots.adopt(ring, "a" as MemberId, false, isChange);
       slots.settle(SLOT, 1_000);
@@ -450,6 +450,10 @@ describe("Replica.clear", () => {
           at(2_000),
         ).counts;
 
+      store.clear(SLOT, version(400));
+      expect(ask(2, 999)).toEqual([true]);
+      // Within the permitted clock skew, this may be an earlier attempt of the call.
+      store.clear(SLOT, version(500));
       expect(ask(1, 999)).toEqual([!isChange]);
       expect(ask(1, 1_000)).toEqual([true]);
       expect(ask(2, 999)).toEqual([false]);

@@ -34,6 +34,7 @@ export function judge(race: Race, run: Run, serial: readonly SerialRun[]): Verdi
   if (race.replicas === 1 && race.event?.kind === "crash r1") return { excuse: "the only copy is lost" };
   if (fitting.length > 0) return { fault: "stale read" };
   if (isSplit(race, final, orders)) return { excuse: "not atomic across keys" };
+  if (isWriteSkew(race, final, serial)) return { excuse: "a key that a Redis transaction only reads" };
   return { fault: "no serial order" };
 }
 
@@ -107,4 +108,13 @@ function isSplit({ calls }: Race, final: State, orders: readonly SerialRun[]): b
       states.slice(mayBePassed ? 1 : -1).some((state) => state[key] === final[key]),
     );
   return fits(0) && ((isCopy && !isRemoval) || fits(1));
+}
+
+/** Whether each of two Redis transactions has changed one key, from the other key's first value. */
+function isWriteSkew({ calls }: Race, final: State, serial: readonly SerialRun[]): boolean {
+  const changesOnly = (key: number) =>
+    serial.some(
+      ({ states: [first, next] }) => next![key] === final[key] && next![1 - key] === first![1 - key],
+    );
+  return calls.every((name) => name.includes("$other")) && changesOnly(0) && changesOnly(1);
 }

@@ -86,6 +86,16 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
     },
     "",
   ],
+  [
+    "SET to five replicas returns at once when only one of them holds a transaction's intent",
+    {
+      calls: ["multi rename $key $other", "set $key $value"],
+      ...{ at: ["out", "replica"], start: "tagged", write: "all", replicas: 5 },
+    },
+    `A > out, out > r1, out > r2, out > r3, out > r4, out > r5, out > A, r1 > out, r2 > out, r3 > out,
+     r4 > out, r5 > out, out > r5, out > r2, out > r3, out > r4, r5 > out, r2 > out, r3 > out, r4 > out,
+     out > r5, r5 > r1, r5 > out, r5 > r2, r5 > r3, r5 > r4, r1 > r2, r1 > r3, r1 > r4, r1 > r5`,
+  ],
 ];
 
 test.each(SCRIPTS)("%s", async (_, given, script) => {
@@ -94,6 +104,26 @@ test.each(SCRIPTS)("%s", async (_, given, script) => {
   const fault = (await explorer.replay(race, script)) ?? (await explorer.explore(race, budget(200)));
 
   expect(fault && (await explorer.describe(fault))).toBeUndefined();
+});
+
+test.each([1, 3])(
+  "FLUSHDB succeeds when it begins before a join is complete, with %i replicas",
+  async (replicas) => {
+    const event = { kind: "join", step: 0 } as const;
+    const race: Race = { ...USUAL, replicas, event, calls: ["set", "flushdb"], at: ["r1", "r1"] };
+
+    expect(await explorer.replay(race, "")).toBeUndefined();
+  },
+);
+
+test("MULTI sees an async write that the key's first replica takes as it leaves", async () => {
+  const calls = ["multi move $key 1; select 1; del $key; select 0", "set ifPresent"] as const;
+  const race: Race = {
+    ...{ ...USUAL, write: "async", ahead: "out", start: "tagged", calls, at: ["replica", "out"] },
+    event: { kind: "leave", step: 6 },
+  };
+
+  expect(await explorer.explore(race, 3)).toBeUndefined();
 });
 
 class DeafCoordinator extends NodeCore {
