@@ -21,7 +21,7 @@ export const PLAIN_WRITE: Claim = { kind: "plainWrite" };
 export const NO_KEYS: Claim = { kind: "lanes", names: [], isShared: false };
 
 /** A command with more keys runs alone. It has enough operations of its own to run concurrently. */
-const KEYS_MAX = 1_024;
+const CLAIMED_KEYS_MAX = 1_024;
 /** A larger transaction runs alone, which bounds the memory of those that wait. */
 const TRANSACTION_BYTES_MAX = 64 * 1024;
 
@@ -57,7 +57,7 @@ function claimOfKeys(keys: readonly string[], isShared: boolean, { isUnordered }
 function keysOf({ spec, request }: Queued, { scripts }: ClaimRules): readonly string[] {
   if (spec.hasOneKey) return [request.firstKeyText];
   const indexes = spec.name === "watch" ? [] : keyIndexes(spec, request);
-  if (indexes.length === 0 || indexes.length > KEYS_MAX) return [];
+  if (indexes.length === 0 || indexes.length > CLAIMED_KEYS_MAX) return [];
   if (isScript(spec) && !isConfined(spec, request, scripts)) return [];
   return indexes.map((index) => request.text(index));
 }

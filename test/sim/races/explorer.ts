@@ -98,13 +98,15 @@ export class Explorer {
 
   async #run(race: Race, schedule: Schedule): Promise<{ readonly run: Run; readonly verdict: Verdict }> {
     const serial = await this.#serialRunsOf(race);
-    const run = await runRace(await this.#clusterFor(race), race, schedule).catch((error) => {
+    const cluster =
+      race.event === undefined ? this.#clusterFor(race) : RaceCluster.start(race, this.#options);
+    const run = await runRace(await cluster, race, schedule).catch((error) => {
       throw error instanceof Violation
         ? new Error(JSON.stringify({ race, schedule }), { cause: error })
         : error;
     });
     const verdict = judge(race, run, serial);
-    if (race.event !== undefined || "fault" in verdict) this.#cluster = undefined;
+    if ("fault" in verdict) this.#cluster = undefined;
     return { run, verdict };
   }
 
