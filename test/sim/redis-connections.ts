@@ -15,7 +15,7 @@ import { Connection, type ConnectionPorts } from "../../src/redis/connection.ts"
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "../../src/redis/keyspace.ts";
 import { BatchPolicy } from "../../src/redis/ordered-writes.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
-import { NOT_FOUND } from "../../src/redis/protocol/values.ts";
+import { NO_BYTES, NOT_FOUND } from "../../src/redis/protocol/values.ts";
 import { ScriptCache } from "../../src/redis/scripts/script-cache.ts";
 import { WorkerJobHandler } from "../../src/redis/scripts/worker-job-handler.ts";
 import type { ScriptJob } from "../../src/redis/scripts/worker-messages.ts";
@@ -73,17 +73,28 @@ export class DelayedKeyspace implements Keyspace {
     });
   }
 
+  #live(key: string): Got | undefined {
+    return this.#entries.get(key)?.found ? this.#entries.get(key) : undefined;
+  }
+
   #apply(key: string, change: Change): boolean | number {
     if (change.type === "reserve") return true;
     if (change.type === "commit") {
       const puts = change.items.map((item) => ({ ...item, type: "put" as const }));
-      if (puts.some((put) => decide(put, this.#entries.get(put.key), WALL_MS).type !== "write")) return false;
+      if (puts.some((put) => decide(put, this.#live(put.key), WALL_MS).type !== "write")) return false;
       return puts.every((put) => put.isRead || this.#apply(put.key, put));
     }
-    const decision = decide(change, this.#entries.get(key), WALL_MS);
+    const decision = decide(change, this.#live(key), WALL_MS);
     if (decision.type !== "write") return false;
-    const { value, format, expiresAt } = decision;
-    const entry = { ...NOT_FOUND, found: true, value: value!, format, expiresAt, version: ++this.#version };
+    const { value = NO_BYTES, format, expiresAt } = decision;
+    const entry = {
+      ...NOT_FOUND,
+      found: decision.value !== undefined,
+      value,
+      format,
+      expiresAt,
+      version: ++this.#version,
+    };
     this.#entries.set(key, entry);
     this.#later(() => this.guess(key).version < entry.version && this.#copies.set(key, entry));
     return decision.outcome;

@@ -2,6 +2,7 @@
 
 import { EventEmitter } from "node:events";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { WORKLOADS, type Workload } from "../../bench/compare/production/workloads.ts";
 import { Prng } from "../../src/base/hashing/prng.ts";
 import type { Call } from "../../src/redis/command-call.ts";
 import { type Claim, CommandOrder } from "../../src/redis/order/command-order.ts";
@@ -243,6 +244,46 @@ test.each([
     expect(Math.floor(sentBytes / 500_000)).toBe(200);
   },
 );
+
+test.each(Object.keys(WORKLOADS))(
+  "A client of workload %s has no backlog in the unordered mode, if a round takes 3 ms",
+  async (name) => {
+    expect(await slowestCallMs(WORKLOADS[name]!, { isUnordered: true, roundMs: 3 })).toBeLessThan(100);
+  },
+);
+
+/** One of four clients sends its share for two seconds, without waiting. Work takes no time, so only the order counts. */
+async function slowestCallMs(
+  { rate, zipf, operation }: Workload,
+  { isUnordered, roundMs }: { readonly isUnordered: boolean; readonly roundMs: number },
+): Promise<number> {
+  const chance = new Prng(1);
+  const port = new SimulatedConnections(chance, { isUnordered, delay: () => roundMs / 2 });
+  const redis = port.connect();
+  const names = Object.entries(operation).flatMap(([name, weight]) => Array<string>(weight).fill(name));
+  const sentMs = Array.from({ length: rate / 2 }, () => 2_000 * chance.float()).sort(
+    (left, right) => left - right,
+  );
+  for (const atMs of sentMs) {
+    const rank = Math.floor((1 + chance.float() * (20_000 ** (1 - zipf) - 1)) ** (1 / (1 - zipf)));
+    const lines: Record<string, string> = {
+      get: `get k${rank}`,
+      set: `set k${rank} v`,
+      delete: `del k${rank}`,
+      increment: `incr n${rank}`,
+    };
+    port.queue.at(atMs, () => redis.write(`${lines[chance.pick(names)!]}\r\n`));
+  }
+  let slowestMs = 0;
+  const receive = async (): Promise<void> => {
+    for (const atMs of sentMs) {
+      expect(await redis.reply()).not.toMatch(/^-/);
+      slowestMs = Math.max(slowestMs, port.queue.nowMs - atMs);
+    }
+  };
+  await port.finish(receive());
+  return slowestMs;
+}
 
 /** Sends the commands in one write. Every hop takes a millisecond, so a round takes two. */
 async function timePipeline(isUnordered: boolean, commandsOf: (index: number) => string[][], count = 20) {
