@@ -38,6 +38,7 @@ import { type Claim, CommandOrder } from "./order/command-order.ts";
 import { HoldUpMeter } from "./order/hold-up-meter.ts";
 import { ReplyBudget } from "./order/reply-budget.ts";
 import { SharedLookups } from "./order/shared-lookups.ts";
+import { maybeCoalesce, type Runnable } from "./order/write-coalescing.ts";
 import { type BatchPolicy, isPlainWrite, OrderedWrites } from "./ordered-writes.ts";
 import { type CommandSpec, fitsArity, isOnData, isWrite } from "./protocol/command-table.ts";
 import {
@@ -93,9 +94,7 @@ const NO_AUTH = new ErrorReply("NOAUTH Authentication required.");
 const LOADING = new ErrorReply("LOADING Ringhold is joining its cluster");
 
 /** A parsed request. Its call has already ended if the request was refused or only queued. */
-interface Step {
-  readonly call: Call;
-  readonly handler: Handler;
+interface Step extends Runnable {
   readonly claim: Claim;
 }
 
@@ -276,7 +275,8 @@ export class Connection implements Session, CallListener {
     // Without a ticket, the call has ended within `#admit`, which takes care of the reply.
     if (call.ticket === undefined) return;
     this.#order.leave(call.ticket);
-    if (call.keyspace !== this.#lookups) this.#budget.charge(call, bytesOf(call.reply!));
+    // A lookup has been charged for its values already.
+    if (call.heldBytes === 0) this.#budget.charge(call, bytesOf(call.reply!));
     // The buffer of a value reply is reused after this method returns, so write the value or copy it now.
     if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
     else call.keep();
@@ -321,8 +321,12 @@ export class Connection implements Session, CallListener {
 
   #maybeStartReady(): boolean {
     const ready = this.#order.takeReady(({ call }) => this.#budget.allows(call));
-    if (ready !== undefined) this.#start(ready);
-    return ready !== undefined;
+    if (ready === undefined) return false;
+    // Client-side caching must record each read and write.
+    if (this.tracking === undefined)
+      maybeCoalesce(ready, this.#order.followersOf(ready.call.ticket!), this.#context); // it has entered
+    this.#start(ready);
+    return true;
   }
 
   #maybeAdmitNext(): boolean {

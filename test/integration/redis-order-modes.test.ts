@@ -67,6 +67,15 @@ function drawCommands(chance: Prng, name: string): readonly Words[] {
     [["watch", key], ["set", key, value], ...block, ["exec"]],
     [["select", String(chance.below(2))]],
     [["ping"]],
+    Array.from(
+      { length: 24 },
+      (_, index) =>
+        chance.pick([
+          ["set", key, `${index}`],
+          ["del", key],
+          ["get", key],
+        ])!,
+    ),
   ];
   return chance.float() < 0.85 ? [chance.pick(onKeys)!] : chance.pick(others)!;
 }

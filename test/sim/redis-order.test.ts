@@ -7,10 +7,11 @@ import { Prng } from "../../src/base/hashing/prng.ts";
 import type { Call } from "../../src/redis/command-call.ts";
 import { type Claim, CommandOrder } from "../../src/redis/order/command-order.ts";
 import { SharedLookups } from "../../src/redis/order/shared-lookups.ts";
+import { localFailure } from "../../src/redis/protocol/errors.ts";
 import type { Request } from "../../src/redis/protocol/request.ts";
 import { ScriptCache } from "../../src/redis/scripts/script-cache.ts";
 import { findDisorder, type Recorded, recordHistory } from "../redis-suite/order-history.ts";
-import { send } from "../support/redis-words.ts";
+import { bulkStrings, send } from "../support/redis-words.ts";
 import { SimulatedConnections } from "./redis-connections.ts";
 
 // Commands yield to the event loop after some milliseconds of work, which would depend on the machine.
@@ -246,13 +247,13 @@ test.each([
 );
 
 test.each(Object.keys(WORKLOADS))(
-  "A client of workload %s has no backlog in the unordered mode, if a round takes 3 ms",
+  "A client of workload %s has no backlog in the unordered mode, if a round takes 20 ms",
   async (name) => {
-    expect(await slowestCallMs(WORKLOADS[name]!, { isUnordered: true, roundMs: 3 })).toBeLessThan(100);
+    expect(await slowestCallMs(WORKLOADS[name]!, { isUnordered: true, roundMs: 20 })).toBeLessThan(500);
   },
 );
 
-/** One of four clients sends its share for two seconds, without waiting. Work takes no time, so only the order counts. */
+/** One of four clients sends its share for two seconds. Work takes no time, so only the order counts. */
 async function slowestCallMs(
   { rate, zipf, operation }: Workload,
   { isUnordered, roundMs }: { readonly isUnordered: boolean; readonly roundMs: number },
@@ -284,6 +285,44 @@ async function slowestCallMs(
   await port.finish(receive());
   return slowestMs;
 }
+
+const BACKLOG = [1, 2, 3, 4, 5].flatMap((n) => [`set k ${n}`, "get k", "del k", "del k", "get k"]);
+
+test.each([
+  ["is stored by its last write", BACKLOG, { writes: 2, lastValue: "$-1" }],
+  ["stops at an invalid command", [...BACKLOG, "set k 6", "set k 7 ex 0"], { writes: 2, lastValue: "6" }],
+  ["stops at another command", [...BACKLOG, "set k 6", "incr k"], { writes: 3, lastValue: "7" }],
+])(
+  "A backlog of plain writes on one key %s, and gets the default mode's replies",
+  async (_, lines, expected) => {
+    const commands = ["set k 0", ...lines, "get k"].map((line) => line.split(" "));
+    const [ordered, unordered] = [false, true].map(
+      (isUnordered) => new SimulatedConnections(new Prng(1), { isUnordered, delay: () => 1 }),
+    );
+
+    const replies = await unordered!.finish(send(unordered!.connect(), ...commands));
+
+    expect(replies).toBe(await ordered!.finish(send(ordered!.connect(), ...commands)));
+    expect({ writes: unordered!.keyspace.rounds.writes, lastValue: replies.split("\r\n").at(-2) }).toEqual(
+      expected,
+    );
+  },
+);
+
+test("A backlog's writes all fail and its reads see the stored value, when its last write fails", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: true, delay: () => 1 });
+  const write = port.keyspace.write.bind(port.keyspace);
+  port.keyspace.write = (key, change, waiter) =>
+    port.keyspace.rounds.writes === 0
+      ? write(key, change, waiter)
+      : waiter.settle(localFailure("ERR_NO_QUORUM", ""));
+
+  const replies = await port.finish(
+    send(port.connect(), ...["set k 0", ...BACKLOG].map((line) => line.split(" "))),
+  );
+
+  expect([replies.match(/^-NOREPLICAS/gm)?.length, bulkStrings(replies)]).toEqual([15, Array(10).fill("0")]);
+});
 
 /** Sends the commands in one write. Every hop takes a millisecond, so a round takes two. */
 async function timePipeline(isUnordered: boolean, commandsOf: (index: number) => string[][], count = 20) {

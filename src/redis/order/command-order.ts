@@ -107,6 +107,12 @@ export class CommandOrder<Command> {
     return index === -1 ? undefined : this.#ready.splice(index, 1)[0];
   }
 
+  /** Yields the commands that wait behind this one in its first lane, in the order sent. */
+  *followersOf({ groups }: Ticket<unknown>): Generator<Command> {
+    for (let group = groups[0]?.next; group !== undefined; group = group.next)
+      for (const { command } of group.waiting ?? []) yield command as Command;
+  }
+
   #groupFor(name: string, isShared: boolean): Group<Command> {
     const last = this.#lanes.get(name);
     if (isShared && last?.isShared) return last;
