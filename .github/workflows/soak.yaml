@@ -48,6 +48,9 @@ jobs:
       - name: Test the adapters with the preceding major versions of their libraries
         if: ${{ !cancelled() }}
         run: npm run test:adapters -- --project previous
+      - name: Test the libraries for Redis in the unordered mode
+        if: ${{ !cancelled() }}
+        run: RINGHOLD_REDIS_UNORDERED=true npm run test:adapters -- adapters.spec bentocache collections databases keyv-redis keyv-suite scripts socket-io
 
   oldest:
     name: Adapters with the oldest versions that the manual names
