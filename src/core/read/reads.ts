@@ -160,6 +160,7 @@ export class Reads {
     if (!this.#mayAnswerAlone(slot, read) || this.suspects.has(key)) return NOT_ALONE;
     const entry = visible(this.#context.store.get(slot, key, now.wallMs, select), now);
     if (entry === undefined && this.#isFloorAhead(slot, now)) return NOT_ALONE;
+    if (this.#context.promises.refusedOf(key) > (entry?.version ?? 0)) return NOT_ALONE;
     this.#context.outbox.paths.reads.local++;
     return entry;
   }

@@ -172,6 +172,7 @@ export class PaxosAcceptor {
     if (reply.status === TRY_AGAIN || reply.status === "late" || reply.status === "clock")
       slots.flagForRepair(slot);
     else clock.observe(entry.version, now.wallMs);
+    if (reply.status === "newer") promises.refused(entry);
     if (reply.status !== "stored") return reply;
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
     const { patch: bytes, baseVersion: version, baseOrigin: origin } = message;

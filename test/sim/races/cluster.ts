@@ -182,6 +182,10 @@ export class RaceCluster {
     this.#deliveries = undefined;
   }
 
+  pause(role: string, ms: number): void {
+    this.world.pause(this.#node(role).id, ms);
+  }
+
   #crash(role: string): void {
     const { id } = this.#node(role);
     this.world.crash(id);

@@ -3,6 +3,7 @@
 
 import { expect, test } from "vitest";
 import { NodeCore } from "../../../src/core/node-core.ts";
+import { FIRST_REPLICA_MS } from "../../../src/core/shared/failover-timing.ts";
 import type { Input, Now } from "../../../src/core/state-machine.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { budget } from "../../support/budget.ts";
@@ -146,6 +147,23 @@ test("The explorer finds a fault, and a script that repeats it, when refusals co
   expect(text).toContain("then the oldest frame first");
   expect(await broken.replay(race, text)).toBeDefined();
   expect(await explorer.replay(race, text)).toBeUndefined();
+});
+
+test("SET is read back when a paused first replica refuses it for a touch", async () => {
+  const cluster = await RaceCluster.start(USUAL, { hashes: await loadHashes() });
+  const [caller] = cluster.callers;
+  const [cache, port] = [caller.caches.r1, caller.connections.replica];
+  const key = `${cluster.nextPrefix()}a`;
+  await cluster.perform(caller, () => cache.set(key, "old", { write: "all" }));
+  // Otherwise the SET follows the last write to the first replica.
+  await cluster.wait(1_000);
+  cluster.pause("r1", FIRST_REPLICA_MS + 10);
+
+  const [, value] = await cluster.perform(caller, () =>
+    Promise.all([cache.touch(key, "1h"), port.ask(`set ${key} new`).then(() => cache.get(key))]),
+  );
+
+  expect(value).toBe("new");
 });
 
 test("getOrSet stores its value when the client reaches only a node without a copy", async () => {
