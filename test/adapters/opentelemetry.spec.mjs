@@ -1,6 +1,7 @@
 // Checks what the OpenTelemetry SDK receives from an instrumented cache.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { inspect } from "node:util";
 import { context, metrics, ROOT_CONTEXT, trace } from "@opentelemetry/api";
 import {
   AggregationTemporality,
@@ -125,8 +126,8 @@ test.each([
     "RangeError",
   ],
   ["a transaction", () => cache.transaction(() => Promise.reject("ada@example.com")), "_OTHER"],
-])("The message of an error of %s is not exported", async (_source, call, type) => {
-  expect(String(await call().catch((error) => error))).toContain("ada@example.com");
+])("The message and details of an error of %s are not exported", async (_source, call, type) => {
+  expect(inspect(await call().catch((error) => error))).toContain("ada@example.com");
 
   const [{ status, attributes, events }] = spans.getFinishedSpans();
   expect(status).toEqual({ code: 2, message: type });
