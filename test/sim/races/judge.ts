@@ -110,11 +110,12 @@ function isSplit({ calls }: Race, final: State, orders: readonly SerialRun[]): b
   return fits(0) && ((isCopy && !isRemoval) || fits(1));
 }
 
-/** Whether each of two Redis transactions has changed one key, from the other key's first value. */
+/** Whether a Redis transaction and another have each changed one key, from the first value of the other. */
 function isWriteSkew({ calls }: Race, final: State, serial: readonly SerialRun[]): boolean {
   const changesOnly = (key: number) =>
     serial.some(
       ({ states: [first, next] }) => next![key] === final[key] && next![1 - key] === first![1 - key],
     );
-  return calls.every((name) => name.includes("$other")) && changesOnly(0) && changesOnly(1);
+  const hasCommand = calls.some((name) => name.includes("$other"));
+  return hasCommand && calls.every(hasTwoKeys) && changesOnly(0) && changesOnly(1);
 }
