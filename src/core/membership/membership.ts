@@ -69,7 +69,10 @@ export interface MembershipConfig extends Pick<ProbeView, "areAllHeard"> {
   readonly formerMembers?: readonly FormerMember[];
   /** The last boot number (generation) under which this node left or was evicted. @default 0 for none */
   readonly outGeneration?: number;
-  /** The later process with this name for which this node stands by (`namesake.ts`). @default none */
+  /**
+   * The record of a later process that has taken this node's name. This node stays out of the ring until that
+   * process has ended (`namesake.ts`). @default none
+   */
   readonly namesake?: MemberRecord | undefined;
   readonly options: MembershipOptions;
   /** The replication factor. Only the eviction rules use it, not failure detection. */

@@ -193,7 +193,7 @@ export class SlotCopyJob {
   readonly #idle = new Set<Slot>();
   /** The idle slots that the last {@link advance} has yet to retry, the next one last. */
   #toRetry: Slot[] = [];
-  /** Chosen anew after each reply. */
+  /** The most pulls in flight. Each reply lowers it if clients need the nodes, and otherwise restores it. */
   #pullsMax: number = PULLS_MAX.unthrottled;
   /** A pre-copy pauses as a whole, or its other sources would fill each pause. */
   #pausedUntilMs = Number.NEGATIVE_INFINITY;

@@ -1,8 +1,9 @@
-// Which release and options a host's node should have, given what its users want.
+// Chooses the release and options of a background node when its *users*, the application's processes that are
+// attached to it, ask for different ones.
 //
-// The node stays while any user has its configuration, so two processes that differ cannot replace it back
-// and forth. After a reload no such user is left, and the longest-attached one decides. A data folder and a
-// Redis port are different: applications give them to one process only, so any user can add them.
+// The node keeps its configuration while any user asks for it, so two processes that differ cannot replace it
+// back and forth. Once a reload has ended those users, the longest-attached one decides. A data folder and a
+// Redis port are exceptions: applications often give them to only one process, so any user can add them.
 
 /** A digest of the release and of each node option that is set, by name. */
 export type Configuration = Readonly<Record<string, string>>;
