@@ -1,51 +1,73 @@
-// The test suite has three tiers, which test/README.md describes:
-// - `npm test`: the projects without a prefix.
-// - `npm run test:long`: the projects named long-*, without the tests tagged `soak`.
-// - `npm run test:soak`: the projects named long-* and soak-*, with those tests.
-// test/support/tiers.ts says which files belong to a project, and this file says how they run.
+// A test file's folder says how it runs. test/README.md describes the folders and the three tiers:
+// - `npm test`: the projects named quick-*, with the small budget of test/support/budget.ts.
+// - `npm run test:long`: quick-* and long-*, without the tests tagged `soak`.
+// - `npm run test:soak`: everything.
 
 import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from "vitest/config";
 import type { ProjectConfig } from "vitest/node";
 import { bundlePlugin } from "./test/support/bundle-plugin.ts";
 import { programTags } from "./test/support/missing-programs.ts";
-import { filesByProject } from "./test/support/tiers.ts";
 
-const files = filesByProject();
+interface Kind extends ProjectConfig {
+  readonly plugin?: Plugin;
+}
 
-/** Simulations run a scaled-down build, as test/sim/scaled/constants.ts explains. */
-const scaledDown = bundlePlugin({ isScaledDown: true });
-const fullSize = bundlePlugin({ isScaledDown: false });
-
-/** For test/support/budget.ts. */
-const smallBudget: ProjectConfig = { env: { TEST_BUDGET: "small" } };
 /** Loading the sources anew takes as long as a file's tests. Only files that replace modules need that. */
-const sharedModules: ProjectConfig = { isolate: false };
-const simulation: ProjectConfig = {
+const unit: Kind = { isolate: false };
+const fullSize: Kind = {
+  plugin: bundlePlugin({ isScaledDown: false }),
   // A simulation allocates many short-lived objects: a larger young generation saves collections.
   execArgv: ["--max-semi-space-size=64"],
   // A timeout cannot interrupt a synchronous test. It could only fail a correct one on a busy machine.
   testTimeout: 0,
 };
-const longSimulation: ProjectConfig = { ...simulation, maxWorkers: 2 };
-const processes: ProjectConfig = {
+/** Most simulations run a scaled-down build, as test/sim/scaled/constants.ts explains. */
+const scaledDown: Kind = { ...fullSize, plugin: bundlePlugin({ isScaledDown: true }) };
+const system: Kind = {
   globalSetup: ["./test/support/ensure-built.ts", "./test/support/missing-programs.ts"],
 };
-const longProcesses: ProjectConfig = { ...processes, testTimeout: 600_000 };
+const parallel: Kind = { ...system, testTimeout: 600_000 };
 /** On a slow machine, two clusters under load starve each other. */
-const oneAtATime: ProjectConfig = { ...longProcesses, maxWorkers: 1 };
+const sequential: Kind = { ...parallel, maxWorkers: 1 };
+
+const FULL_SIZE = "test/sim/full-size/**/*.test.ts";
+const BOTH_SIZES = "test/sim/both-sizes/*.test.ts";
+const NOT_QUICK = ["**/*.{long,mocked}.test.ts", FULL_SIZE, BOTH_SIZES];
 
 /** The projects of one group run side by side, and the groups in ascending order. */
-function project(
-  groupOrder: number,
-  name: string,
-  test: ProjectConfig,
-  plugin?: Plugin,
-): TestProjectInlineConfiguration {
-  const include = files.get(name) ?? [];
-  return { extends: true, plugins: [plugin], test: { ...test, name, include, sequence: { groupOrder } } };
+const GROUPS: readonly Readonly<Record<string, Kind>>[] = [
+  {
+    "quick-unit": { ...unit, include: ["test/unit/**/*.test.ts"], exclude: NOT_QUICK },
+    "quick-mocked": { include: ["test/{unit,sim}/**/*.mocked.test.ts"] },
+    "quick-sim": { ...scaledDown, include: ["test/sim/**/*.test.ts"], exclude: NOT_QUICK },
+  },
+  { "quick-system": { ...system, include: ["test/system/quick/*.test.ts"] } },
+  { "long-unit": { ...unit, include: ["test/unit/**/*.long.test.ts"] } },
+  {
+    "long-sim": { ...scaledDown, maxWorkers: 2, include: ["test/sim/**/*.long.test.ts", BOTH_SIZES] },
+    "long-sim-full-size": { ...fullSize, maxWorkers: 2, include: [FULL_SIZE] },
+    "soak-sim-full-size": { ...fullSize, maxWorkers: 2, include: [BOTH_SIZES] },
+  },
+  { "long-parallel": { ...parallel, include: ["test/system/parallel/**/*.test.ts"] } },
+  {
+    "long-sequential": { ...sequential, include: ["test/system/sequential/**/*.test.ts"] },
+    "long-upgrade": { ...sequential, include: ["test/system/upgrade/*.test.ts"] },
+  },
+  { "long-availability": { ...sequential, include: ["test/system/availability/*.test.ts"] } },
+];
+
+function projectsOf(mode: string): TestProjectInlineConfiguration[] {
+  const env = { TEST_BUDGET: mode === "quick" ? "small" : "full" };
+  return GROUPS.flatMap((group, groupOrder) =>
+    Object.entries(group).map(([name, { plugin, ...test }]) => ({
+      extends: true as const,
+      plugins: [plugin],
+      test: { ...test, name, env, sequence: { groupOrder } },
+    })),
+  );
 }
 
-export default defineConfig({
+export default defineConfig(({ mode }) => ({
   test: {
     // One more than CI has cores, because many tests wait for sockets and timers.
     maxWorkers: 3,
@@ -69,19 +91,6 @@ export default defineConfig({
       },
       ...programTags,
     ],
-    projects: [
-      project(0, "unit", { ...sharedModules, ...smallBudget }),
-      project(0, "unit-alone", {}),
-      project(0, "simulated", { ...simulation, ...smallBudget }, scaledDown),
-      project(1, "processes", processes),
-      project(2, "long-unit", sharedModules),
-      project(3, "long-simulated", longSimulation, scaledDown),
-      project(3, "long-core", longSimulation, fullSize),
-      project(3, "soak-core", longSimulation, fullSize),
-      project(4, "long-integration", longProcesses),
-      project(5, "long-processes", oneAtATime),
-      project(5, "long-upgrade", oneAtATime),
-      project(6, "long-availability", oneAtATime),
-    ],
+    projects: projectsOf(mode),
   },
-});
+}));

@@ -23,7 +23,7 @@ const HELP = `Usage: npm run bench -- report [options]
   --dry-run    prints the tables, and writes nothing
   --trial      a dry run of one short round, whose figures mean nothing
 
-Needs Linux, an idle machine, Valkey 9.1 or later, and for express \`test/adapters/run.sh --install\`.
+Needs Linux, an idle machine, Valkey 9.1 or later, and for express \`test/system/adapters/run.sh --install\`.
 Exits with 1 if a table or a run could not be measured. Failed calls are results, and do not count.
 `;
 

@@ -1,5 +1,5 @@
 // Minimal type declarations for the peer dependencies that the adapters import, so that contributors need not
-// install those libraries. `test/adapters` tests the adapters against the real libraries.
+// install those libraries. `test/system/adapters` tests the adapters against the real libraries.
 
 declare module "express-session" {
   import type { EventEmitter } from "node:events";

@@ -23,7 +23,7 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y postgresql mariadb-server-core
       - run: npm ci
       - name: Replace the pinned versions of the libraries that have an adapter or a recipe
-        working-directory: test/adapters
+        working-directory: test/system/adapters
         run: |
           for name in @apollo/{datasource-rest,server,server-plugin-response-cache} \
             @fastify/{cookie,rate-limit,session} @opentelemetry/{api,sdk-metrics,sdk-trace} \
@@ -59,5 +59,5 @@ jobs:
           node-version: lts/*
       - run: npm ci
       - run: npm pkg set "devDependencies.next=${{ matrix.minor }}.x"
-        working-directory: test/adapters/previous
+        working-directory: test/system/adapters/previous
       - run: npm run test:adapters -- --project previous next.spec

@@ -43,7 +43,7 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: apt-get update && apt-get install -y --no-install-recommends redis-server python3-redis faketime iproute2 chromium
-      - run: npm ci && test/adapters/run.sh --install
+      - run: npm ci && test/system/adapters/run.sh --install
       - run: npm run test:soak
       - name: Test the adapters with the preceding major versions of their libraries
         if: ${{ !cancelled() }}
@@ -84,4 +84,4 @@ jobs:
           build=node-$(node --version)-win-x64
           curl --fail --silent --show-error --output /tmp/node.zip "https://nodejs.org/dist/$(node --version)/$build.zip"
           unzip -q /tmp/node.zip -d /tmp
-          test/smoke/wine.sh "/tmp/$build"
+          test/system/smoke/wine.sh "/tmp/$build"

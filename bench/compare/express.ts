@@ -6,7 +6,7 @@
 //
 // Run with `npm run bench -- express [--rounds 3] [--warmup 25] [--seconds 3] [--callers 8] [--only REGEXP]`.
 // With `--baseline FOLDER`, another build of Ringhold is measured as well. Needs Linux, and the libraries
-// that `test/adapters/run.sh --install` installs.
+// that `test/system/adapters/run.sh --install` installs.
 
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";

@@ -37,8 +37,8 @@ const HELP = `Usage: npm run bench -- stampede [options]
 `;
 
 const LOAD_MS = 200;
-/** The bentocache client program. It is in test/adapters because bentocache is installed there. */
-const BENTO = "test/adapters/stampede.mjs";
+/** The bentocache client program. It is in test/system/adapters because bentocache is installed there. */
+const BENTO = "test/system/adapters/stampede.mjs";
 
 /** The combined results of all caller processes. */
 interface Seen {
@@ -172,7 +172,7 @@ async function measureZipf(
     const staleMs = way === "get and set" ? 0 : 10_000;
     seen.set(way, await runCallers(addresses, 4, { ...plan, way, staleMs }));
   }
-  const hasBento = existsSync("test/adapters/node_modules/bentocache") && findRedis() !== undefined;
+  const hasBento = existsSync("test/system/adapters/node_modules/bentocache") && findRedis() !== undefined;
   if (hasBento)
     seen.set(
       "bentocache",

@@ -3,11 +3,11 @@
 // the frequent kinds are encoded as columns (`columnar-messages.ts`) of the same fields.
 //
 // Numbers and field order are the protocol. Changing either needs a new PROTOCOL_MAX, and a number is never
-// reused. `test/wire/golden.test.ts` pins the bytes.
+// reused. `test/unit/wire/golden.test.ts` pins the bytes.
 //
 // Forward compatibility: this release skips unknown message kinds and extra fields at the end of a message
-// (`test/wire/later-builds.test.ts`). Ringhold's first release rejects both, and every release rejects a new
-// enum value in an existing field. So negotiate any such addition as a capability (`handshake.ts`).
+// (`test/unit/wire/later-builds.test.ts`). Ringhold's first release rejects both, and every release rejects a
+// new enum value in an existing field. So negotiate any such addition as a capability (`handshake.ts`).
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import { DATABASE_COUNT } from "../base/keys/redis-key-encoding.ts";

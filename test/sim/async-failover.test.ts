@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { loadHashes } from "../../src/io/hashes.ts";
-import type { Settled } from "./client-adapter.ts";
-import { World } from "./world.ts";
+import type { Settled } from "./world/client-adapter.ts";
+import { World } from "./world/world.ts";
 
 const TIMEOUT_MS = 1_000;
 const KEYS = 12;

@@ -2,11 +2,11 @@
 
 import { expect, test } from "vitest";
 import { loadHashes } from "../../src/io/hashes.ts";
-import { describeRecorded } from "./history.ts";
-import { finish } from "./judge.ts";
-import { runOnce, type Scenario } from "./run-seed.ts";
-import { CHANGERS } from "./swarm-plan.ts";
-import type { World } from "./world.ts";
+import { describeRecorded } from "./checkers/history.ts";
+import { finish } from "./checkers/judge.ts";
+import { runOnce, type Scenario } from "./runner/run-seed.ts";
+import { CHANGERS } from "./runner/swarm-plan.ts";
+import type { World } from "./world/world.ts";
 
 const SEED = 1;
 const DEFAULT_TIMEOUT_MS = 1_000;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { REGRESSIONS } from "./regressions.ts";
-import { expectHolds, type RunResult, runOnce } from "./run-seed.ts";
+import { expectHolds, type RunResult, runOnce } from "./runner/run-seed.ts";
 import { scenarioNamed } from "./scenarios/index.ts";
 
 /** Some runs reach several marks. */

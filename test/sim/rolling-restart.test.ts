@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { loadHashes } from "../../src/io/hashes.ts";
-import { World } from "./world.ts";
+import { World } from "./world/world.ts";
 
 const hashes = await loadHashes();
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { recordKeyOf } from "../../src/core/replica/write-intents.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
-import type { Settled } from "./client-adapter.ts";
-import { loadKeys } from "./load.ts";
-import { World } from "./world.ts";
+import { loadKeys } from "./callers/load.ts";
+import type { Settled } from "./world/client-adapter.ts";
+import { World } from "./world/world.ts";
 
 const TIMEOUT_MS = 1_000;
 

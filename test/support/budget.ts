@@ -1,5 +1,5 @@
-// How much of a test file runs in each tier. A file that imports this module runs in two: with the small
-// budget and without its slow cases in `npm test`, and in full in `npm run test:long`.
+// How much of a test file runs: `npm test` gives it the small budget and skips its slow cases. Every other
+// command runs it in full.
 
 /** Whether this is `npm test`. `{ skip: IS_QUICK_TIER }` leaves a slow case to the long tier. */
 export const IS_QUICK_TIER: boolean = process.env.TEST_BUDGET === "small";

@@ -4,7 +4,7 @@ import { EventRecorder } from "../../src/server/observability/events.ts";
 import type { MetricsOptions } from "../../src/server/observability/metric-writer.ts";
 import { metricsPage } from "../../src/server/observability/metrics.ts";
 import { RequestMetrics } from "../../src/server/observability/request-metrics.ts";
-import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../server/fakes.ts";
+import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../unit/server/fakes.ts";
 
 const recordNothing = { error() {}, warn() {}, info() {}, debug() {} };
 

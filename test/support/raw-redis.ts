@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { splitArguments } from "../../src/redis/protocol/request-parser.ts";
-import { replyEnd } from "../redis-suite/reply-end.ts";
+import { replyEnd } from "./redis-suite/reply-end.ts";
 
 /** One Redis connection. Replies are raw strings, with one character per byte. */
 export class RawRedis {

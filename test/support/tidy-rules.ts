@@ -159,6 +159,10 @@ export function checkTests(sources: Sources): string[] {
   const chosen = /(?<![.\w$])(?:test|it|describe|suite|bench)(?:\.\w+)*\.(?:only|skip)\b/g;
   return files.flatMap((file) => [
     ...findAll(file, file.code, chosen, "leaves tests out"),
+    // Other files share their modules, so a replaced one would reach the tests of the next file.
+    ...(file.path.endsWith(".mocked.test.ts")
+      ? []
+      : findAll(file, file.code, /\bvi\.(?:mock|resetModules)\(/g, "must be named *.mocked.test.ts")),
     ...COMMON_RULES.flatMap((rule) => rule(file, files)),
   ]);
 }

@@ -17,7 +17,7 @@ import { type PortMode, startBehindPort } from "../../lib/redis-port.ts";
 import type { ServerPlan } from "./server.ts";
 import { Visitors } from "./visitors.ts";
 
-const LIBRARIES = join(packageFolder(), "test", "adapters", "node_modules");
+const LIBRARIES = join(packageFolder(), "test", "system", "adapters", "node_modules");
 /** Short turns give both sides the same machine speed, which can change within seconds. */
 const TURN_SECONDS = 0.5;
 const LOCAL_CACHE = `express-${process.pid}`;
@@ -41,7 +41,7 @@ export type Result = Record<"rate" | "own" | "servers", number>;
 /** @throws {Error} if Express and its middleware are not installed */
 export function requireLibraries(): void {
   if (!existsSync(LIBRARIES))
-    throw new Error("The libraries are missing: run test/adapters/run.sh --install");
+    throw new Error("The libraries are missing: run test/system/adapters/run.sh --install");
 }
 
 async function startServers({ kind, build }: Setup): Promise<Servers | undefined> {

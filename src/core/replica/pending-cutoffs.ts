@@ -9,7 +9,7 @@
 // 3. Without a prepare phase, it refuses a proposal that does not keep it.
 //
 // Holding such writes back instead would need a short timeout, after which a slow caller would have to start
-// again. `test/core/invalidation/removal-model.test.ts` searches the orders of events.
+// again. `test/unit/core/invalidation/removal-model.test.ts` searches the orders of events.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { databaseOf } from "../../base/keys/redis-key-encoding.ts";

@@ -13,9 +13,9 @@ import type { ClientRequest, WriteRequest } from "../../../src/core/messages/req
 import type { Entry, WriteMode } from "../../../src/core/messages/values.ts";
 import type { ClientHandle } from "../../../src/core/state-machine.ts";
 import type { EntryVersion } from "../../../src/core/store/entry.ts";
-import type { NodeProcess } from "../node-process.ts";
-import { Violation } from "../violation.ts";
+import type { NodeProcess } from "../world/node-process.ts";
 import type { RingRegistry } from "./rings.ts";
+import { Violation } from "./violation.ts";
 
 /** Requests remembered per run; more means that requests are never answered. */
 const REQUESTS_MAX = 100_000;

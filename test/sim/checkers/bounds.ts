@@ -2,8 +2,8 @@
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import { RULES_MAX } from "../../../src/core/store/invalidation-table.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import type { World } from "../world/world.ts";
+import { Violation } from "./violation.ts";
 
 /** @throws {Violation} when a running node exceeds one of its limits */
 export function checkBounds(world: World): void {

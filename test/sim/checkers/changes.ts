@@ -1,9 +1,9 @@
 // Checks that all operations on a key, conditional writes and removals included, are linearizable together.
 
 import { checkKey, type KeyOperation } from "../../../cluster/linearizability.ts";
-import type { Operation } from "../client-adapter.ts";
-import { describeRecorded, type Recorded } from "../history.ts";
-import { Violation } from "../violation.ts";
+import type { Operation } from "../world/client-adapter.ts";
+import { describeRecorded, type Recorded } from "./history.ts";
+import { Violation } from "./violation.ts";
 
 /** The model state of a key that does not exist. */
 const ABSENT = "";

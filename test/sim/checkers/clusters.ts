@@ -2,9 +2,9 @@
 // The checker sees the state of every process.
 
 import { areRivals } from "../../../src/base/connection/cluster-id.ts";
-import type { NodeProcess } from "../node-process.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import type { NodeProcess } from "../world/node-process.ts";
+import type { World } from "../world/world.ts";
+import { Violation } from "./violation.ts";
 
 /** How long a discovery round with a silent seed takes. A seed that returns meanwhile is not noticed. */
 const ROUND_MS = 1_500;

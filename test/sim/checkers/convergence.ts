@@ -2,8 +2,8 @@
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { EPOCH_MS } from "../clock.ts";
-import type { World } from "../world.ts";
+import { EPOCH_MS } from "../world/clock.ts";
+import type { World } from "../world/world.ts";
 
 /** Describes each key whose replicas hold different entries. Call it only once the cluster is stable. */
 export function findDivergence(world: World, keys: Iterable<string>): string[] {

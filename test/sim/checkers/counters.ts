@@ -4,8 +4,8 @@
 // those with unknown outcomes. Lower bound, where increments are atomic: no acknowledged increment is
 // missing, and no two calls return the same number.
 
-import { describeRecorded, type Recorded } from "../history.ts";
-import { Violation } from "../violation.ts";
+import { describeRecorded, type Recorded } from "./history.ts";
+import { Violation } from "./violation.ts";
 
 /** @throws {Violation} when a key saw an increment applied twice, or (if `isExact`) one missing. */
 export function checkCounter(key: string, operations: readonly Recorded[], isExact: boolean): void {

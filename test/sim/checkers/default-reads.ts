@@ -1,12 +1,12 @@
 // Checks that a default read sees every acknowledged quorum write. Each excuse is one item under "Stale
 // reads" in docs/guarantees.md, and its uses are counted.
 
-import type { Circumstances } from "../default-readers.ts";
-import { describeRecorded, type Recorded } from "../history.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import type { Circumstances } from "../callers/default-readers.ts";
+import type { World } from "../world/world.ts";
+import { describeRecorded, type Recorded } from "./history.ts";
 import { withoutEvictedMisses } from "./misses.ts";
 import { findStaleReads } from "./registers.ts";
+import { Violation } from "./violation.ts";
 
 /** What the manual means by "briefly". */
 const BRIEFLY_MS = 5_000;

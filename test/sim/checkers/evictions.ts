@@ -3,9 +3,9 @@
 
 import { isSameMachine } from "../../../src/base/connection/address.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { NodeProcess } from "../node-process.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import type { NodeProcess } from "../world/node-process.ts";
+import type { World } from "../world/world.ts";
+import { Violation } from "./violation.ts";
 
 /**
  * How long members may have an outdated view after a network cut begins or ends. Suspicion, refutation and

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import type { Operation } from "../client-adapter.ts";
-import type { Recorded } from "../history.ts";
-import { Violation } from "../violation.ts";
+import type { Operation } from "../world/client-adapter.ts";
 import { checkCounter } from "./counters.ts";
+import type { Recorded } from "./history.ts";
 import { checkCount, checkScan, checkTouched } from "./lookers.ts";
 import { checkLinearizable, checkNoExpiredReads, findStaleReads } from "./registers.ts";
+import { Violation } from "./violation.ts";
 
 let nextId = 0;
 

@@ -5,10 +5,10 @@
 // - A count never exceeds the number of keys ever written.
 // - A key with a single writer exists until its latest TTL ends, and no longer. A touch never revives it.
 
-import { isFiller } from "../full-load.ts";
-import { describeRecorded, type Recorded } from "../history.ts";
-import { isAccount } from "../transfers.ts";
-import { Violation } from "../violation.ts";
+import { isFiller } from "../callers/full-load.ts";
+import { isAccount } from "../callers/transfers.ts";
+import { describeRecorded, type Recorded } from "./history.ts";
+import { Violation } from "./violation.ts";
 
 /**
  * A scan must return the writes that were acknowledged at least this long before it began. This is longer

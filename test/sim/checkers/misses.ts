@@ -1,9 +1,9 @@
 // Checks that every miss of an acknowledged key has a cause: a delete, or the expiry or eviction of a value
 // that no acknowledged write had replaced when the read began. The eviction of other keys is not a cause.
 
-import { describeRecorded, type Recorded } from "../history.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import type { World } from "../world/world.ts";
+import { describeRecorded, type Recorded } from "./history.ts";
+import { Violation } from "./violation.ts";
 
 /** How far the cluster's clocks may be ahead when a value expires. */
 const EXPIRY_ALLOWANCE_MS = 1_000;

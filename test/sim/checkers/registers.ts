@@ -1,8 +1,8 @@
 // Checks the histories of registers: keys that callers only get, set unconditionally and delete.
 
 import { checkRegister, type RegisterOperation, type Verdict } from "../../../cluster/linearizability.ts";
-import { describeRecorded, type Recorded } from "../history.ts";
-import { Violation } from "../violation.ts";
+import { describeRecorded, type Recorded } from "./history.ts";
+import { Violation } from "./violation.ts";
 
 /** Converts a history for the register checker. Omits failed operations and unanswered reads. */
 export function toRegisterOperations(operations: readonly Recorded[]): RegisterOperation[] {

@@ -7,8 +7,8 @@ import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../../src/
 import { isInRing } from "../../../src/core/messages/members.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
 import { ringMemberOf } from "../../../src/core/status.ts";
-import type { NodeProcess } from "../node-process.ts";
-import { Violation } from "../violation.ts";
+import type { NodeProcess } from "../world/node-process.ts";
+import { Violation } from "./violation.ts";
 
 export class RingRegistry {
   readonly #hashes: Hashes;

@@ -1,7 +1,7 @@
 // What the weak modes promise. An `async` write may be lost, or arrive after later writes, just like a write
 // whose outcome is unknown. A read of one replica is checked for staleness by `default-reads.ts`.
 
-import type { History, Recorded } from "../history.ts";
+import type { History, Recorded } from "./history.ts";
 
 export function isAsync({ operation }: Recorded): boolean {
   return "write" in operation && operation.write === "async";

@@ -1,13 +1,13 @@
-// The calls of `test/entry-model` as contestants of a race, and the entries that they find.
+// The calls of `test/support/entry-model` as contestants of a race, and the entries that they find.
 
 import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { Cache } from "../../../src/client/api/cache.ts";
-import type { Kind, Options, Value } from "../../entry-model/model.ts";
-import type { Operands } from "../../entry-model/operands.ts";
-import { FLUSHES, REDIS_COMMANDS, wordsOf } from "../../entry-model/redis-commands.ts";
-import { SDK_CALLS, type SdkCall } from "../../entry-model/sdk-calls.ts";
+import type { Kind, Options, Value } from "../../support/entry-model/model.ts";
+import type { Operands } from "../../support/entry-model/operands.ts";
+import { FLUSHES, REDIS_COMMANDS, wordsOf } from "../../support/entry-model/redis-commands.ts";
+import { SDK_CALLS, type SdkCall } from "../../support/entry-model/sdk-calls.ts";
 import { send } from "../../support/redis-words.ts";
-import { EPOCH_MS } from "../clock.ts";
+import { EPOCH_MS } from "../world/clock.ts";
 import type { Caller, Entrance } from "./cluster.ts";
 
 const MINUTE_MS = 60_000;

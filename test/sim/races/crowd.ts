@@ -5,14 +5,14 @@ import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { WRITE_MODES, type WriteMode } from "../../../src/core/messages/values.ts";
 import { RawRedis } from "../../support/raw-redis.ts";
 import { send } from "../../support/redis-words.ts";
-import { prngFor } from "../randomness.ts";
-import { WIRE_CODEC } from "../subjects.ts";
-import { Violation } from "../violation.ts";
+import { Violation } from "../checkers/violation.ts";
 import { SimulatedApplication } from "../virtual/application.ts";
 import { SimulatedRedisPort } from "../virtual/redis-port.ts";
 import { advance, enter, seedRandomness } from "../virtual/runtime.ts";
 import { sleep } from "../virtual/timers.ts";
-import { World } from "../world.ts";
+import { prngFor } from "../world/randomness.ts";
+import { WIRE_CODEC } from "../world/subjects.ts";
+import { World } from "../world/world.ts";
 import type { ClusterOptions } from "./cluster.ts";
 
 const KEYS = 6;

@@ -5,9 +5,9 @@
 
 import { isGossip } from "../../../src/core/messages/members.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
-import type { HeldFrame } from "../connections.ts";
-import type { EventQueue } from "../event-queue.ts";
 import { advance } from "../virtual/runtime.ts";
+import type { HeldFrame } from "../world/connections.ts";
+import type { EventQueue } from "../world/event-queue.ts";
 
 const STEP_MS = 0.1;
 /** How long a script waits in all for frames that timers send. Longer delays may cause stale reads. */

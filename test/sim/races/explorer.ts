@@ -1,8 +1,8 @@
 // Explores races: runs each in many orders of its frames, and judges every run. A fault is reported with a
 // short script of deliveries, which `replay` runs again on a new cluster.
 
-import { prngFor } from "../randomness.ts";
-import { Violation } from "../violation.ts";
+import { Violation } from "../checkers/violation.ts";
+import { prngFor } from "../world/randomness.ts";
 import { isCommand } from "./calls.ts";
 import { type ClusterOptions, RaceCluster } from "./cluster.ts";
 import type { Schedule } from "./deliveries.ts";

@@ -4,8 +4,8 @@
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { WRITE_MODES } from "../../../src/core/messages/values.ts";
-import { KINDS, type Kind } from "../../entry-model/model.ts";
-import { prngFor } from "../randomness.ts";
+import { KINDS, type Kind } from "../../support/entry-model/model.ts";
+import { prngFor } from "../world/randomness.ts";
 import { callsOf, isCommand, STARTS } from "./calls.ts";
 import { ENTRANCES, EVENTS, type Setting } from "./cluster.ts";
 import { type Explorer, usesDatabases } from "./explorer.ts";

@@ -1,10 +1,10 @@
 // One run of a race: two callers make their calls, and each reads the key when its call has returned.
 
 import type { Cache } from "../../../src/client/api/cache.ts";
-import { type Kind, Model, type Value } from "../../entry-model/model.ts";
-import { modelValueOf, textOf } from "../../entry-model/values.ts";
-import { prngFor } from "../randomness.ts";
+import { type Kind, Model, type Value } from "../../support/entry-model/model.ts";
+import { modelValueOf, textOf } from "../../support/entry-model/values.ts";
 import { advance, enter, seedRandomness } from "../virtual/runtime.ts";
+import { prngFor } from "../world/randomness.ts";
 import { isCommand, operandsOf, perform, prepare, type Result, type Start } from "./calls.ts";
 import type { Entrance, RaceCluster, RaceEvent, Setting } from "./cluster.ts";
 import type { Schedule, Step } from "./deliveries.ts";

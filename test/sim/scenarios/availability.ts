@@ -1,13 +1,13 @@
 // No call fails through an everyday fault, at a light load, with default options and the default timeout.
-// `test/integration/availability.long.test.ts` checks the same on real processes.
+// `test/system/availability/availability.test.ts` checks the same on real processes.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import { describeRecorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 /** The defaults of the options `timeout` and `stopTimeout`. */
 const TIMEOUT_MS = 1_000;

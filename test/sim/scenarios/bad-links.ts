@@ -1,9 +1,9 @@
 // Constant packet loss and event loop stalls on all nodes, none of which has failed.
 
-import { finish } from "../judge.ts";
-import type { NetworkProfile } from "../network.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
+import { finish } from "../checkers/judge.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import type { NetworkProfile } from "../world/network.ts";
+import { prngFor } from "../world/randomness.ts";
 import { checkNobodyEvicted } from "./partitions.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5"];

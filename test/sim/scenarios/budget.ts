@@ -6,12 +6,12 @@ import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { LOCK_KEPT_MS, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { isPrepared } from "../../../src/core/store/entry.ts";
-import type { SpecialOperation } from "../client-adapter.ts";
-import { type Commit, isPinnedKey, PinnedKeys, STAYS_USABLE, STORE_BYTES } from "../pinned-keys.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { type Commit, isPinnedKey, PinnedKeys, STAYS_USABLE, STORE_BYTES } from "../callers/pinned-keys.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import type { SpecialOperation } from "../world/client-adapter.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 /** Nodes write snapshots only when they stop. */
 const SMALL_STORES = { storeBytesMax: STORE_BYTES, pins: isPinnedKey, snapshotEveryMs: 1e9 } as const;

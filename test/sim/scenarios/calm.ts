@@ -1,8 +1,8 @@
 // The baseline: load without faults.
 
-import { finish } from "../judge.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
 
 export const calm: Scenario = {
   name: "calm",

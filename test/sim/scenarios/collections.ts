@@ -1,10 +1,10 @@
 // Tests hashes, sets and sorted sets on full stores, under heavy load and random faults.
 
-import { CollectionCallers } from "../collection-callers.ts";
-import { scheduleFaults } from "../faults.ts";
-import { finish } from "../judge.ts";
-import type { Scenario } from "../run-seed.ts";
-import { drawDensePlan } from "../swarm-plan.ts";
+import { CollectionCallers } from "../callers/collection-callers.ts";
+import { finish } from "../checkers/judge.ts";
+import { scheduleFaults } from "../runner/faults.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { drawDensePlan } from "../runner/swarm-plan.ts";
 
 export const collections: Scenario = {
   name: "collections",

@@ -1,12 +1,12 @@
 // Nodes crash, lose their memory, and restart empty.
 
-import { describeRecorded, type Recorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { loadKeys, readLoadedKeys } from "../load.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { loadKeys, readLoadedKeys } from "../callers/load.ts";
+import { describeRecorded, type Recorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5"];
 const KEYS = 300;

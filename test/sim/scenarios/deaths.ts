@@ -1,8 +1,8 @@
 // Clients crash during direct writes: only some replicas receive the write, and no client retries it.
 
-import { finish } from "../judge.ts";
-import type { Scenario } from "../run-seed.ts";
-import { createDirectClient } from "../subjects.ts";
+import { finish } from "../checkers/judge.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { createDirectClient } from "../world/subjects.ts";
 
 export const deaths: Scenario = {
   name: "deaths",

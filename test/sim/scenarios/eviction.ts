@@ -1,7 +1,7 @@
 // A full cache without faults, which runs until the stores' contents have been evicted many times over.
 
-import { finish } from "../judge.ts";
-import type { Scenario } from "../run-seed.ts";
+import { finish } from "../checkers/judge.ts";
+import type { Scenario } from "../runner/run-seed.ts";
 
 export const eviction: Scenario = {
   name: "eviction",

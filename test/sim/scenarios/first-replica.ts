@@ -4,10 +4,10 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Ring } from "../../../src/core/ring/ring.ts";
 import { checkChanges } from "../checkers/changes.ts";
 import { checkCounter } from "../checkers/counters.ts";
-import { finish, restoreService } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { UNDECIDED } from "../violation.ts";
+import { finish, restoreService } from "../checkers/judge.ts";
+import { UNDECIDED } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
 
 export const asyncOrder: Scenario = {
   name: "async-order",

@@ -2,10 +2,10 @@
 // have crashed.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import type { World } from "../world.ts";
+import { finish } from "../checkers/judge.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const NAME = "cache:7400";
 /** How old an answer of the name server may be. */

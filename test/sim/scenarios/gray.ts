@@ -2,11 +2,11 @@
 // must route around it. The scenario measures the effect on callers.
 
 import { CongestionWindow } from "../../../src/client/flow-control/congestion-window.ts";
-import { finish } from "../judge.ts";
-import type { Heal } from "../network.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import type { Heal } from "../world/network.ts";
+import type { World } from "../world/world.ts";
 import { checkNobodyEvicted } from "./partitions.ts";
 
 const OTHERS = ["n2", "n3", "n4", "n5", "c1", "c2"];

@@ -1,12 +1,12 @@
 // Many callers write a few keys while nodes restart one after another. Retries of these writes arrive at all
 // replicas at once, which is where Paxos proposers duel and a key's queue can stall.
 
-import { describeRecorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const CALLERS = 18;
 

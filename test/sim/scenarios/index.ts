@@ -1,6 +1,6 @@
 // Every scenario by name, for the tests and the command line.
 
-import type { Scenario } from "../run-seed.ts";
+import type { Scenario } from "../runner/run-seed.ts";
 import { AVAILABILITY_SCENARIOS } from "./availability.ts";
 import { loss, stalls } from "./bad-links.ts";
 import { batchedCommits, fullBudget } from "./budget.ts";

@@ -1,17 +1,17 @@
-// Removals beside other writes (`../removers.ts` has the checks), and nodes and snapshots that miss
-// invalidations whose rules the other nodes then retire (`../invalidators.ts`).
+// Removals beside other writes (`../callers/removers.ts` has the checks), and nodes and snapshots that miss
+// invalidations whose rules the other nodes then retire (`../callers/invalidators.ts`).
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { WRITE_MODES } from "../../../src/core/messages/values.ts";
-import { scheduleFaults } from "../faults.ts";
-import { Invalidators } from "../invalidators.ts";
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import { Removers } from "../removers.ts";
-import type { Scenario } from "../run-seed.ts";
-import { drawDensePlan } from "../swarm-plan.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { Invalidators } from "../callers/invalidators.ts";
+import { Removers } from "../callers/removers.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import { scheduleFaults } from "../runner/faults.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { drawDensePlan } from "../runner/swarm-plan.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const SETTLE_MS_MAX = 120_000;
 const ROWS = 60;

@@ -3,12 +3,12 @@
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
-import { CollectionCallers } from "../collection-callers.ts";
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { CollectionCallers } from "../callers/collection-callers.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const TIMEOUT_MS = 150_000;
 /** Longer than a transaction record is kept. */

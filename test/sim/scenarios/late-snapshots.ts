@@ -1,14 +1,14 @@
 // Full restarts in which the cluster serves before all snapshots have arrived.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import type { Operation } from "../client-adapter.ts";
-import { describeRecorded } from "../history.ts";
-import { callAll, loadKeys } from "../load.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { TIGHT } from "../swarm-plan.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { callAll, loadKeys } from "../callers/load.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { TIGHT } from "../runner/swarm-plan.ts";
+import type { Operation } from "../world/client-adapter.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5"];
 const KEYS = Array.from({ length: 200 }, (_, index) => `keep-r${index}`);

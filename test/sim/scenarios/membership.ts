@@ -1,12 +1,12 @@
 // Nodes join and leave under load: keys move, and callers must not notice.
 
-import { describeRecorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { loadKeys, readLoadedKeys } from "../load.ts";
-import type { NodeProcess } from "../node-process.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
+import { loadKeys, readLoadedKeys } from "../callers/load.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import type { NodeProcess } from "../world/node-process.ts";
+import { prngFor } from "../world/randomness.ts";
 
 const KEYS = 300;
 

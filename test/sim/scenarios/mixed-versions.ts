@@ -21,14 +21,18 @@ import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { EXACT, LOADS, PURGES, TRANSACTIONS } from "../../../src/core/messages/capabilities.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
-import type { Operation, Settled, SpecialOperation } from "../client-adapter.ts";
-import type { ClientProcess } from "../client-process.ts";
-import { drawFaults, drawNetwork, isMemoryComplete, scheduleFaults } from "../faults.ts";
-import { describeRecorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { loadKeys } from "../load.ts";
-import type { NodeProcess } from "../node-process.ts";
-import { prngFor } from "../randomness.ts";
+import { loadKeys } from "../callers/load.ts";
+import { drawsTransfers } from "../callers/transfers.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import { drawFaults, drawNetwork, isMemoryComplete, scheduleFaults } from "../runner/faults.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { CHANGERS, drawPlan } from "../runner/swarm-plan.ts";
+import type { Operation, Settled, SpecialOperation } from "../world/client-adapter.ts";
+import type { ClientProcess } from "../world/client-process.ts";
+import type { NodeProcess } from "../world/node-process.ts";
+import { prngFor } from "../world/randomness.ts";
 import {
   RELEASE_0_1,
   RELEASE_0_2,
@@ -38,12 +42,8 @@ import {
   RELEASE_0_6,
   type Release,
   supports,
-} from "../releases.ts";
-import type { Scenario } from "../run-seed.ts";
-import { CHANGERS, drawPlan } from "../swarm-plan.ts";
-import { drawsTransfers } from "../transfers.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+} from "../world/releases.ts";
+import type { World } from "../world/world.ts";
 
 /** Faults begin within this time after each stop, and last at most as long: /safez needs a quiet moment. */
 const FAULTS_MS = 2_000;

@@ -1,12 +1,12 @@
 // Clients read from the nearest replica, which may lack writes that are already acknowledged.
 
+import type { Recorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
 import { withoutEvictedMisses } from "../checkers/misses.ts";
 import { checkNoStaleReads } from "../checkers/registers.ts";
-import type { Recorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import type { World } from "../world.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const CLIENTS = ["c1", "c2", "c3"];
 

@@ -1,9 +1,9 @@
 // Two overlapping faults on replicas that keep no tombstones: the hardest case for telling a missed write
 // from a purged delete.
 
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
+import { finish } from "../checkers/judge.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
 
 const NODES = ["n1", "n2", "n3"];
 

@@ -2,14 +2,14 @@
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { ClientProcess } from "../client-process.ts";
-import { describeRecorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import type { Heal } from "../network.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario, WorldMaker } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario, WorldMaker } from "../runner/run-seed.ts";
+import type { ClientProcess } from "../world/client-process.ts";
+import type { Heal } from "../world/network.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5"];
 

@@ -1,9 +1,9 @@
 // Processes are paused for seconds and then resume, with requests in their sockets that the clients have long
 // since retried on other nodes.
 
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
+import { finish } from "../checkers/judge.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5"];
 

@@ -9,14 +9,14 @@
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { RECOVER_MODES, type RecoverMode } from "../../../src/core/options.ts";
+import { loadKeys, readLoadedKeys } from "../callers/load.ts";
+import { describeRecorded, type Recorded } from "../checkers/history.ts";
 import { checkNoStaleReads } from "../checkers/registers.ts";
-import { describeRecorded, type Recorded } from "../history.ts";
-import { loadKeys, readLoadedKeys } from "../load.ts";
-import { Platform } from "../platform.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { Platform } from "../world/platform.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const INSTANCES_MAX = 8;
 const CHANGES = 4;

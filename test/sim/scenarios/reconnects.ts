@@ -2,10 +2,10 @@
 // reach a quorum of every key, so default reads must see every acknowledged write.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import type { World } from "../world.ts";
+import { finish } from "../checkers/judge.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const CLIENTS = ["c1", "c2"];
 const ROUNDS = 3;

@@ -1,12 +1,12 @@
 // Incidents that the rules of docs/guarantees.md must survive, with default options unless a scenario says
-// otherwise. `../incident.ts` has the checks.
+// otherwise. `./incident.ts` has the checks.
 
-import { Incident } from "../incident.ts";
-import type { PlatformOptions } from "../platform.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { WorldOptions } from "../world.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import type { PlatformOptions } from "../world/platform.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { WorldOptions } from "../world/world.ts";
+import { Incident } from "./incident.ts";
 
 /** A third of the default, because most of a seed would otherwise be spent waiting for an eviction. */
 const DEAD_GRACE_MS = 20_000;

@@ -3,13 +3,13 @@
 // acknowledged write is lost.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import { describeRecorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { loadKeys, readLoadedKeys } from "../load.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { loadKeys, readLoadedKeys } from "../callers/load.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const KEYS = 24;
 /** A light workload, so that thousands of seeds run quickly. */

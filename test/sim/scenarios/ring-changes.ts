@@ -3,17 +3,17 @@
 // seeds.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import type { ClientProcess } from "../client-process.ts";
-import { describeRecorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { beginReadingLoadedKeys, loadKeys, readLoadedKeys } from "../load.ts";
-import { drawsLookers } from "../lookers.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { CHANGERS, drawBulkReads, drawsChangers } from "../swarm-plan.ts";
-import { drawsTransfers } from "../transfers.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { beginReadingLoadedKeys, loadKeys, readLoadedKeys } from "../callers/load.ts";
+import { drawsLookers } from "../callers/lookers.ts";
+import { drawsTransfers } from "../callers/transfers.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { CHANGERS, drawBulkReads, drawsChangers } from "../runner/swarm-plan.ts";
+import type { ClientProcess } from "../world/client-process.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const KEYS = 24;
 /** The minimum cluster size. With fewer members, one more failure could lose a majority of a key's copies. */

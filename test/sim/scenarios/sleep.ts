@@ -1,9 +1,9 @@
 // Suspended machines: laptops that sleep, and virtual machines that are paused, saved or migrated. Their
 // clocks may stop too.
 
-import type { Sleep } from "../clock.ts";
-import type { Scenario } from "../run-seed.ts";
-import { drawSleepPlan, runPlan } from "../swarm-plan.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { drawSleepPlan, runPlan } from "../runner/swarm-plan.ts";
+import type { Sleep } from "../world/clock.ts";
 import { evictPair } from "./partitions.ts";
 
 /** The longest time that a resumed machine needs to get its network back. */

@@ -2,11 +2,11 @@
 // deadlines in their key's queue, and meet their own retries and their callers' later calls.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import { finish } from "../judge.ts";
-import { prngFor } from "../randomness.ts";
-import { Removers } from "../removers.ts";
-import type { Scenario } from "../run-seed.ts";
-import type { World } from "../world.ts";
+import { Removers } from "../callers/removers.ts";
+import { finish } from "../checkers/judge.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 import { checkRemovals, UNDISTURBED } from "./invalidation.ts";
 
 const STALLS = 10;

@@ -1,6 +1,6 @@
 // Swarm testing (Groce et al. 2012): each seed selects its own subset of the fault types.
 
-import type { Scenario } from "../run-seed.ts";
+import type { Scenario } from "../runner/run-seed.ts";
 import {
   drawChangesPlan,
   drawClearingPlan,
@@ -14,7 +14,7 @@ import {
   drawSettingsPlan,
   drawTransfersPlan,
   runPlan,
-} from "../swarm-plan.ts";
+} from "../runner/swarm-plan.ts";
 
 export const swarm: Scenario = {
   name: "swarm",

@@ -10,16 +10,16 @@ import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { NO_PAYLOAD, packRecords } from "../../../src/core/collections/collection-format.ts";
 import type { WriteMode } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
+import { callAll } from "../callers/load.ts";
+import { restoreService } from "../checkers/judge.ts";
 import { checkNoStaleReads } from "../checkers/registers.ts";
-import type { Operation, Settled, SpecialOperation } from "../client-adapter.ts";
-import type { ClientProcess } from "../client-process.ts";
-import { restoreService } from "../judge.ts";
-import { callAll } from "../load.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { drawSettings, type Settings, toleranceOf, withSettings } from "../settings.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import type { Operation, Settled, SpecialOperation } from "../world/client-adapter.ts";
+import type { ClientProcess } from "../world/client-process.ts";
+import { prngFor } from "../world/randomness.ts";
+import { drawSettings, type Settings, toleranceOf, withSettings } from "../world/settings.ts";
+import type { World } from "../world/world.ts";
 
 /** The keys share this tag, and so their replicas. */
 const TAG = "{t}";

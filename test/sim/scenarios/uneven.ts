@@ -3,12 +3,12 @@
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { allSlots } from "../../../src/base/ids.ts";
 import { weighZones, type Zoned } from "../../../src/core/shared/zone-placement-rule.ts";
-import { finish } from "../judge.ts";
-import { loadKeys } from "../load.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { loadKeys } from "../callers/load.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 /** One letter is one node's zone. Each layout is about one change away from a different grouping. */
 const LAYOUTS = ["abc", "aabbcc", "aabbc", "abcd", "aaaa", "aaabb"];

@@ -4,14 +4,14 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { wallMsOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import { isForgettingVersion } from "../../../src/core/replica/clear-after-majority-loss.ts";
-import { EPOCH_MS } from "../clock.ts";
-import { describeRecorded } from "../history.ts";
-import { finish } from "../judge.ts";
-import { loadKeys, readLoadedKeys } from "../load.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import type { World } from "../world.ts";
+import { loadKeys, readLoadedKeys } from "../callers/load.ts";
+import { describeRecorded } from "../checkers/history.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { EPOCH_MS } from "../world/clock.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5"];
 

@@ -2,14 +2,14 @@
 // that a gap reported later cannot excuse an event that was missed earlier.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import { type FaultKind, scheduleFaults } from "../faults.ts";
-import { finish } from "../judge.ts";
-import { ObservedStore } from "../observed-store.ts";
-import { prngFor } from "../randomness.ts";
-import type { Scenario } from "../run-seed.ts";
-import { Violation } from "../violation.ts";
-import { NO_NEEDLESS_GAP, VersionLog, Watchers } from "../watchers.ts";
-import type { World } from "../world.ts";
+import { NO_NEEDLESS_GAP, VersionLog, Watchers } from "../callers/watchers.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import { type FaultKind, scheduleFaults } from "../runner/faults.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import { ObservedStore } from "../world/observed-store.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World } from "../world/world.ts";
 
 const ROUNDS = 4;
 const CLUSTER_FAULTS: readonly FaultKind[] = [

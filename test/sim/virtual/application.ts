@@ -7,11 +7,11 @@ import { ClientDriver } from "../../../src/client/client-driver.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { type DialOptions, type Link, type LinkHandlers, OPEN_ACCESS } from "../../../src/io/links/link.ts";
 import { CAPABILITIES } from "../../../src/wire/handshake.ts";
-import { HostClock } from "../clock.ts";
-import type { Connection, Endpoint, SideIndex } from "../connections.ts";
-import type { EventQueue } from "../event-queue.ts";
-import { ProcessLoop } from "../process.ts";
-import type { World } from "../world.ts";
+import { HostClock } from "../world/clock.ts";
+import type { Connection, Endpoint, SideIndex } from "../world/connections.ts";
+import type { EventQueue } from "../world/event-queue.ts";
+import { ProcessLoop } from "../world/process.ts";
+import type { World } from "../world/world.ts";
 import { enter, type VirtualProcess } from "./runtime.ts";
 import { setImmediate } from "./timers.ts";
 

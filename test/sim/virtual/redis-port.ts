@@ -11,9 +11,9 @@ import { RedisServerHandle } from "../../../src/redis/redis-server.ts";
 import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";
 import { resolveNodeOptions } from "../../../src/server/options.ts";
 import { newRedisServer, type RedisWiring } from "../../../src/server/redis-wiring.ts";
-import type { EventQueue } from "../event-queue.ts";
-import type { NodeProcess } from "../node-process.ts";
-import { Violation } from "../violation.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { EventQueue } from "../world/event-queue.ts";
+import type { NodeProcess } from "../world/node-process.ts";
 import { enter, type VirtualProcess } from "./runtime.ts";
 
 /** Carries a chunk to the other end of a socket, and calls `deliver` there. */

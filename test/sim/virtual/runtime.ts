@@ -7,8 +7,8 @@
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
-import type { EventQueue } from "../event-queue.ts";
-import type { ProcessLoop } from "../process.ts";
+import type { EventQueue } from "../world/event-queue.ts";
+import type { ProcessLoop } from "../world/process.ts";
 
 export interface VirtualProcess {
   readonly queue: EventQueue;

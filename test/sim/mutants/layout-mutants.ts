@@ -1,0 +1,74 @@
+// Mutants of zone groups, of the standby for a namesake, and of settling in bulk.
+
+import { supersedes } from "../../../src/core/membership/namesake.ts";
+import { ZONE_GROUPS } from "../../../src/core/messages/capabilities.ts";
+import { recordsOf } from "../../../src/core/messages/members.ts";
+import type { NodeCoreOptions } from "../../../src/core/options.ts";
+import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
+import { CAPABILITIES } from "../../../src/wire/handshake.ts";
+import type { NodePorts } from "../world/node-process.ts";
+import type { Control } from "./controls.ts";
+import { WrappedNode } from "./wrapped-node.ts";
+
+class WithoutZoneGroups extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "link") return super.step(input, now);
+    return super.step({ ...input, capabilities: CAPABILITIES.filter((name) => name !== ZONE_GROUPS) }, now);
+  }
+}
+
+class NamesakeIgnorer extends WrappedNode {
+  readonly #options: NodeCoreOptions;
+
+  constructor(options: NodeCoreOptions, ports: NodePorts, now: Now) {
+    super(options, ports, now);
+    this.#options = options;
+  }
+
+  override step(input: Input, now: Now): readonly Effect[] {
+    const records = input.kind === "gossip" ? recordsOf(input.message) : [];
+    return records.some((record) => supersedes(record, this.#options)) ? [] : super.step(input, now);
+  }
+}
+
+/** Takes a reply in which most slots agree for one in which all do. */
+class BulkSettler extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "peer" || input.message.kind !== "pulled") return super.step(input, now);
+    const { entries, entitled, slotsDone } = input.message;
+    if (4 * entries.length > slotsDone || entitled.includes(false)) return super.step(input, now);
+    return super.step({ ...input, message: { ...input.message, entries: [], isSame: entitled } }, now);
+  }
+}
+
+export const LAYOUT_MUTANTS: readonly Control[] = [
+  {
+    name: "blind-bulk",
+    title: "slots that differ settle together with those that agree",
+    overrides: { createNode: (...given) => new BulkSettler(...given) },
+    scenario: "ring-changes",
+    catches: [
+      "acknowledged means stored",
+      "no acknowledged write lost",
+      "linearizable",
+      "increment lost",
+      "present keys are found",
+      "applied once",
+      "convergence",
+    ],
+  },
+  {
+    name: "no-zone-groups",
+    title: "a small zone is not grouped with another",
+    overrides: { createNode: (...given) => new WithoutZoneGroups(...given) },
+    scenario: "uneven",
+    catches: ["separate zones"],
+  },
+  {
+    name: "ignored-namesake",
+    title: "a node ignores that a later process has taken its name",
+    overrides: { createNode: (...given) => new NamesakeIgnorer(...given) },
+    scenario: "stopped-twin",
+    catches: ["liveness"],
+  },
+];

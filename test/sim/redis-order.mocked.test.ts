@@ -1,0 +1,333 @@
+// The order of a Redis connection's commands, and what it costs, on virtual time. SEED repeats one run.
+
+import { EventEmitter } from "node:events";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { WORKLOADS, type Workload } from "../../bench/compare/production/workloads.ts";
+import { Prng } from "../../src/base/hashing/prng.ts";
+import type { Call } from "../../src/redis/command-call.ts";
+import { type Claim, CommandOrder } from "../../src/redis/order/command-order.ts";
+import { SharedLookups } from "../../src/redis/order/shared-lookups.ts";
+import { localFailure } from "../../src/redis/protocol/errors.ts";
+import type { Request } from "../../src/redis/protocol/request.ts";
+import { ScriptCache } from "../../src/redis/scripts/script-cache.ts";
+import { findDisorder, type Recorded, recordHistory } from "../support/redis-suite/order-history.ts";
+import { bulkStrings, send } from "../support/redis-words.ts";
+import { SimulatedConnections } from "./world/redis-connections.ts";
+
+// Commands yield to the event loop after some milliseconds of work, which would depend on the machine.
+vi.mock("../../src/io/time/clock.ts", () => ({
+  readNow: () => ({ monoMs: 0, wallMs: 0 }),
+  monotonicMs: () => 0,
+  fastMonotonicMs: () => 0,
+}));
+
+const FIRST_SEED = Number(process.env.SEED ?? 1);
+const SEEDS = Number(process.env.SEEDS ?? (process.env.SEED === undefined ? 20 : 1));
+const MUTANT_SEEDS_MAX = 40;
+
+type Mutant = (port: SimulatedConnections) => void;
+type Lanes = Extract<Claim, { kind: "lanes" }>;
+
+const { enter } = CommandOrder.prototype;
+
+function changeLanes(change: (claim: Lanes, call: Call) => Partial<Lanes>): void {
+  vi.spyOn(CommandOrder.prototype, "enter").mockImplementation(function (this: unknown, step, claim) {
+    const { call } = step as { call: Call };
+    return enter.call(this, step, claim.kind === "lanes" ? { ...claim, ...change(claim, call) } : claim);
+  });
+}
+
+/** Each with the mode whose promise it breaks, and the complaint that it must draw. */
+const MUTANTS: readonly [name: string, isUnordered: boolean, Mutant, RegExp][] = [
+  [
+    "reads of one key run concurrently",
+    false,
+    ({ keyspace }) =>
+      vi.spyOn(SharedLookups.prototype, "get").mockImplementation(keyspace.get.bind(keyspace)),
+    /back in time/,
+  ],
+  [
+    "a read joins a lookup that began before it arrived",
+    false,
+    () => vi.spyOn(SharedLookups.prototype, "noteArrival").mockImplementation(() => {}),
+    /missed/,
+  ],
+  [
+    "lookups of two fields need not show one version",
+    false,
+    ({ keyspace }) => {
+      const get = keyspace.get.bind(keyspace);
+      keyspace.get = (key, want, waiter) =>
+        get(key, typeof want === "string" || want.length === 0 ? want : "value", waiter);
+    },
+    /hash went back in time/,
+  ],
+  [
+    "the default mode runs unordered",
+    false,
+    ({ ports }) => Object.assign(ports, { isUnordered: true }),
+    /missed/,
+  ],
+  ["writes share their lane", true, () => changeLanes(() => ({ isShared: true })), /./],
+  [
+    "a key's lane ignores its hash tag",
+    true,
+    () =>
+      changeLanes(({ names }, { spec, request }) => ({
+        names: spec.name === "set" && names[0] !== request.text(1) ? [request.text(1)] : names,
+      })),
+    /\{/,
+  ],
+  [
+    "a read passes an MGET that waits for another key",
+    true,
+    () =>
+      vi.spyOn(CommandOrder.prototype, "enter").mockImplementation(function (this: unknown, step, claim) {
+        const ticket = enter.call(this, step, claim);
+        for (const group of ticket.groups) group.isShared = (claim as Lanes).isShared;
+        return ticket;
+      }),
+    /back in time.*mget/,
+  ],
+  [
+    "every script is taken to stay within KEYS",
+    true,
+    () => vi.spyOn(ScriptCache.prototype, "isConfined").mockReturnValue(true),
+    /ARGV\[2\]/,
+  ],
+  [
+    "PING runs beside other commands",
+    true,
+    ({ ports }) => {
+      const { commandOf } = ports;
+      ports.commandOf = (request: Request) => {
+        const command = commandOf(request)!;
+        return command.spec.name === "ping"
+          ? { ...command, spec: { ...command.spec, hasOneKey: true } }
+          : command;
+      };
+    },
+    /missed/,
+  ],
+];
+
+function simulate(seed: number, isUnordered: boolean, mutant?: Mutant): Promise<readonly Recorded[]> {
+  const chance = new Prng(seed);
+  const port = new SimulatedConnections(chance, { isUnordered, delay: () => 10 * chance.float() ** 4 });
+  port.keyspace.isLocal = (key) => seed % 2 === 0 && /[ac]$/.test(key);
+  mutant?.(port);
+  const connections = [port.connect(), port.connect(), port.connect()];
+  const pause = () => new Promise<void>((resolve) => port.queue.after(4 * chance.float(), resolve));
+  return port.finish(recordHistory(connections, { name: "k", count: 100, chance, pause }));
+}
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+describe.each([
+  ["default", false],
+  ["unordered", true],
+])("In the %s mode", (_, isUnordered) => {
+  test(
+    "connections keep the promised order under any delays",
+    async () => {
+      for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
+        expect(findDisorder(await simulate(seed, isUnordered), isUnordered), `SEED=${seed}`).toBeUndefined();
+    },
+    10_000 * SEEDS,
+  );
+
+  test("a seed repeats its history", async () => {
+    expect(await simulate(1, isUnordered)).toEqual(await simulate(1, isUnordered));
+  });
+
+  test.each([
+    ["GETs of one key", () => [["get", "k"]], { reads: 1, ms: 2 }],
+    ["MGETs with one key in common", (index: number) => [["mget", "k", `k${index}`]], { reads: 21, ms: 2 }],
+    [
+      "GETs and TTLs of one key",
+      (index: number) => [[index % 2 === 0 ? "get" : "ttl", "k"]],
+      { reads: 3, ms: 4 },
+    ],
+  ])("twenty pipelined %s share their lookups", async (_, commandsOf, expected) => {
+    const { port, ms } = await timePipeline(isUnordered, commandsOf);
+
+    expect({ reads: port.keyspace.rounds.reads, ms }).toEqual(expected);
+  });
+});
+
+test.each(MUTANTS)(
+  "findDisorder catches the mutant in which %s",
+  async (_, isUnordered, mutant, complaint) => {
+    let disorder = "";
+    for (let seed = 1; seed <= MUTANT_SEEDS_MAX && !complaint.test(disorder); seed++) {
+      disorder = findDisorder(await simulate(seed, isUnordered, mutant), isUnordered) ?? "";
+      vi.restoreAllMocks();
+    }
+
+    expect(disorder).toMatch(complaint);
+  },
+  120_000,
+);
+
+const COUNT = "local hits = redis.call('incr', KEYS[1]) return { hits, redis.call('pttl', KEYS[1]) }";
+
+test.each([
+  ["scripts", (index: number) => [["eval", COUNT, "1", `k${index}`]], { runs: 20, ms: 3 }],
+  [
+    "transactions",
+    (index: number) => [["multi"], ["incr", `k${index}`], ["pexpire", `k${index}`, "9"], ["exec"]],
+    { runs: 0, ms: 4 },
+  ],
+])(
+  "Twenty %s on different keys run side by side in the unordered mode, in one round each",
+  async (_, commandsOf, { runs, ms }) => {
+    const timed = await timePipeline(true, commandsOf);
+
+    expect(timed.port.keyspace.rounds).toEqual({ reads: 0, writes: 20 });
+    expect(timed.port.scriptRuns).toBe(runs);
+    expect(timed.ms).toBeLessThanOrEqual(ms);
+  },
+);
+
+test.each([
+  ["in the default mode", false, (index: number) => [["incr", `k${index}`]], true],
+  ["in the unordered mode, if it writes one key", true, () => [["incr", "k"]], true],
+  [
+    "in the unordered mode, unless it writes many keys",
+    true,
+    (index: number) => [["incr", `k${index}`]],
+    false,
+  ],
+])(
+  "A connection with a long backlog is reported as held up %s",
+  async (_, isUnordered, commandsOf, isHeldUp) => {
+    const { port } = await timePipeline(isUnordered, commandsOf, 1_200);
+
+    expect(port.heldUpMs).toBe(isHeldUp ? 2_000 : 0);
+  },
+);
+
+test.each([
+  ["GETs", false, ["get", "large"]],
+  ["MGETs", false, ["mget", "large", "small"]],
+  ["scripts", true, ["eval", "return redis.call('get', KEYS[1])", "1", "large"]],
+])(
+  "Hundreds of waiting %s of one large value stop while the client does not read",
+  async (_, isUnordered, command) => {
+    const port = new SimulatedConnections(new Prng(1), { isUnordered, delay: () => 1 });
+    const socket = new EventEmitter() as EventEmitter & {
+      writableLength: number;
+      write(bytes: Buffer): void;
+    };
+    const redis = port.connect(socket);
+    // Small replies open the connection's window to its full size.
+    await port.finish(
+      send(redis, ["set", "large", "v".repeat(500_000)], ...Array(200).fill(["get", "small"])),
+    );
+    let sentBytes = 0;
+    socket.write = ({ length }) => {
+      socket.writableLength += length;
+      sentBytes += length;
+    };
+    const idle = () => port.finish(new Promise((resolve) => port.queue.after(1_000, () => resolve(0))));
+
+    void send(redis, ...Array(200).fill(command));
+    await idle();
+
+    expect(sentBytes).toBeLessThan(10 * 2 ** 20);
+    while (socket.writableLength > 0) {
+      socket.writableLength = 0;
+      socket.emit("drain");
+      await idle();
+    }
+    expect(Math.floor(sentBytes / 500_000)).toBe(200);
+  },
+);
+
+test.each(Object.keys(WORKLOADS))(
+  "A client of workload %s has no backlog in the unordered mode, if a round takes 20 ms",
+  async (name) => {
+    expect(await slowestCallMs(WORKLOADS[name]!, { isUnordered: true, roundMs: 20 })).toBeLessThan(500);
+  },
+);
+
+/** One of four clients sends its share for two seconds. Work takes no time, so only the order counts. */
+async function slowestCallMs(
+  { rate, zipf, operation }: Workload,
+  { isUnordered, roundMs }: { readonly isUnordered: boolean; readonly roundMs: number },
+): Promise<number> {
+  const chance = new Prng(1);
+  const port = new SimulatedConnections(chance, { isUnordered, delay: () => roundMs / 2 });
+  const redis = port.connect();
+  const names = Object.entries(operation).flatMap(([name, weight]) => Array<string>(weight).fill(name));
+  const sentMs = Array.from({ length: rate / 2 }, () => 2_000 * chance.float()).sort(
+    (left, right) => left - right,
+  );
+  for (const atMs of sentMs) {
+    const rank = Math.floor((1 + chance.float() * (20_000 ** (1 - zipf) - 1)) ** (1 / (1 - zipf)));
+    const lines: Record<string, string> = {
+      get: `get k${rank}`,
+      set: `set k${rank} v`,
+      delete: `del k${rank}`,
+      increment: `incr n${rank}`,
+    };
+    port.queue.at(atMs, () => redis.write(`${lines[chance.pick(names)!]}\r\n`));
+  }
+  let slowestMs = 0;
+  const receive = async (): Promise<void> => {
+    for (const atMs of sentMs) {
+      expect(await redis.reply()).not.toMatch(/^-/);
+      slowestMs = Math.max(slowestMs, port.queue.nowMs - atMs);
+    }
+  };
+  await port.finish(receive());
+  return slowestMs;
+}
+
+const BACKLOG = [1, 2, 3, 4, 5].flatMap((n) => [`set k ${n}`, "get k", "del k", "del k", "get k"]);
+
+test.each([
+  ["is stored by its last write", BACKLOG, { writes: 2, lastValue: "$-1" }],
+  ["stops at an invalid command", [...BACKLOG, "set k 6", "set k 7 ex 0"], { writes: 2, lastValue: "6" }],
+  ["stops at another command", [...BACKLOG, "set k 6", "incr k"], { writes: 3, lastValue: "7" }],
+])(
+  "A backlog of plain writes on one key %s, and gets the default mode's replies",
+  async (_, lines, expected) => {
+    const commands = ["set k 0", ...lines, "get k"].map((line) => line.split(" "));
+    const [ordered, unordered] = [false, true].map(
+      (isUnordered) => new SimulatedConnections(new Prng(1), { isUnordered, delay: () => 1 }),
+    );
+
+    const replies = await unordered!.finish(send(unordered!.connect(), ...commands));
+
+    expect(replies).toBe(await ordered!.finish(send(ordered!.connect(), ...commands)));
+    expect({ writes: unordered!.keyspace.rounds.writes, lastValue: replies.split("\r\n").at(-2) }).toEqual(
+      expected,
+    );
+  },
+);
+
+test("A backlog's writes all fail and its reads see the stored value, when its last write fails", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: true, delay: () => 1 });
+  const write = port.keyspace.write.bind(port.keyspace);
+  port.keyspace.write = (key, change, waiter) =>
+    port.keyspace.rounds.writes === 0
+      ? write(key, change, waiter)
+      : waiter.settle(localFailure("ERR_NO_QUORUM", ""));
+
+  const replies = await port.finish(
+    send(port.connect(), ...["set k 0", ...BACKLOG].map((line) => line.split(" "))),
+  );
+
+  expect([replies.match(/^-NOREPLICAS/gm)?.length, bulkStrings(replies)]).toEqual([15, Array(10).fill("0")]);
+});
+
+/** Sends the commands in one write. Every hop takes a millisecond, so a round takes two. */
+async function timePipeline(isUnordered: boolean, commandsOf: (index: number) => string[][], count = 20) {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered, delay: () => 1 });
+  const commands = Array.from({ length: count }, (_, index) => commandsOf(index)).flat();
+  expect(await port.finish(send(port.connect(), ...commands))).not.toMatch(/^-/m);
+  return { port, ms: port.queue.nowMs };
+}

@@ -1,0 +1,69 @@
+import { beforeAll, describe, expect, test } from "vitest";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { expectHolds, type RunOptions, runOnce, runSeed } from "../runner/run-seed.ts";
+import { SCENARIOS, scenarioNamed } from "./index.ts";
+import { swarm } from "./swarm.ts";
+
+/** scenarios.test.ts has seed 1. Even seeds run with full stores. */
+const SEED = 2;
+/** The scenarios that scenarios.test.ts does not run. */
+const OTHERWISE_UNTESTED = [
+  "behind",
+  "pause",
+  "forgetful",
+  "clearing",
+  "dense",
+  "surge",
+  "gray",
+  "evicted-pair",
+  "one-way",
+  "rolling-crash",
+  "async-crash",
+  "clock",
+  "platform",
+  "lost-majority",
+  "split-brain",
+  "nearest",
+  "watch",
+  "large-slot",
+  "batched-commits",
+  "full-budget",
+];
+const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
+
+let options: RunOptions;
+
+beforeAll(async () => {
+  options = { hashes: await loadHashes() };
+});
+
+describe("a simulated cluster", () => {
+  test.each(OTHERWISE_UNTESTED)(`holds in "%s" with seed ${SEED}`, (name) => {
+    expectHolds(runOnce(SEED, scenarioNamed(name), options));
+  });
+
+  // With full stores, its ten simulated minutes take as long as all the others together.
+  test('holds in "long-cut" with seed 1', () => {
+    expectHolds(runOnce(1, scenarioNamed("long-cut"), options));
+  });
+
+  test("repeats a swarm of faults byte for byte", () => {
+    expectHolds(runSeed(SEED, swarm, options));
+  });
+
+  test.each(SCENARIOS)(
+    `holds in "$name" with seed ${SEED}, twice in the same way: $title`,
+    { tags: "soak" },
+    ({ name }) => {
+      expectHolds(runSeed(SEED, scenarioNamed(name), options));
+    },
+  );
+
+  test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", (seed) => {
+    const result = runOnce(seed, swarm, options);
+
+    expectHolds(result);
+    // A run in which almost no operation succeeds would pass the checkers without testing anything.
+    expect(result.operations.ok).toBeGreaterThan(100);
+  });
+});

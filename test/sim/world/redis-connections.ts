@@ -1,0 +1,176 @@
+// The real connections, commands and scripts of a Redis port on virtual time. In place of a cluster, the keys
+// are in one linearizable map. Each operation takes effect and is answered after delays of its own, so any
+// two that run concurrently can overtake each other, which a cluster's FIFO links seldom allow.
+
+import { EventEmitter } from "node:events";
+import type { Socket } from "node:net";
+import type { Prng } from "../../../src/base/hashing/prng.ts";
+import type { Change } from "../../../src/core/messages/values.ts";
+import { decide } from "../../../src/core/replica/compute-write-effect.ts";
+import { EditQueue } from "../../../src/redis/atomic/edit-queue.ts";
+import { newCounters } from "../../../src/redis/command-context.ts";
+import { newCommandFinder } from "../../../src/redis/command-registry.ts";
+import { CommandStatistics } from "../../../src/redis/command-statistics.ts";
+import { Connection, type ConnectionPorts } from "../../../src/redis/connection.ts";
+import type { Answer, Got, Keyspace, Waiter, Wanted } from "../../../src/redis/keyspace.ts";
+import { BatchPolicy } from "../../../src/redis/ordered-writes.ts";
+import { localFailure } from "../../../src/redis/protocol/errors.ts";
+import { NO_BYTES, NOT_FOUND } from "../../../src/redis/protocol/values.ts";
+import { ScriptCache } from "../../../src/redis/scripts/script-cache.ts";
+import { WorkerJobHandler } from "../../../src/redis/scripts/worker-job-handler.ts";
+import type { ScriptJob } from "../../../src/redis/scripts/worker-messages.ts";
+import { RawRedis } from "../../support/raw-redis.ts";
+import { EventQueue } from "./event-queue.ts";
+
+const WALL_MS = 1_000_000;
+const BYTES_MAX = 2 ** 20;
+const lua = new WorkerJobHandler();
+
+/** Draws the time of one hop. */
+export type Delay = () => number;
+
+export class DelayedKeyspace implements Keyspace {
+  readonly isPrivateView = false;
+  readonly view = { ring: {}, allSupport: () => true, lacking: () => [] };
+  /** How many reads and writes went to other nodes. */
+  readonly rounds = { reads: 0, writes: 0 };
+  /** This node answers reads of these keys at once. */
+  isLocal: (key: string) => boolean = () => false;
+  readonly #entries = new Map<string, Got>();
+  /** This node's own copies, which lag. */
+  readonly #copies = new Map<string, Got>();
+  readonly #later: (run: () => void) => void;
+  #version = 0;
+
+  constructor(later: (run: () => void) => void) {
+    this.#later = later;
+  }
+
+  guess(key: string): Got {
+    return this.#copies.get(key) ?? NOT_FOUND;
+  }
+
+  get(key: string, want: Wanted, waiter: Waiter): void {
+    const read = (): Got => {
+      const entry = this.#entries.get(key) ?? NOT_FOUND;
+      return want === "value" || want === "exists" ? { ...entry, version: 0, expiresAt: 0 } : entry;
+    };
+    if (this.isLocal(key)) waiter.settle(read());
+    else this.#run("reads", read, waiter);
+  }
+
+  write(key: string, change: Change, waiter: Waiter): void {
+    // Like a node of an early release, it leaves changes of collections to a transaction.
+    if (change.type === "edit") waiter.settle(localFailure("ERR_UNSUPPORTED", "no edits"));
+    else this.#run("writes", () => ({ kind: "written", id: 0, outcome: this.#apply(key, change) }), waiter);
+  }
+
+  #run(kind: "reads" | "writes", act: () => Answer, waiter: Waiter): void {
+    this.rounds[kind]++;
+    this.#later(() => {
+      const answer = act();
+      this.#later(() => waiter.settle(answer));
+    });
+  }
+
+  #live(key: string): Got | undefined {
+    return this.#entries.get(key)?.found ? this.#entries.get(key) : undefined;
+  }
+
+  #apply(key: string, change: Change): boolean | number {
+    if (change.type === "reserve") return true;
+    if (change.type === "commit") {
+      const puts = change.items.map((item) => ({ ...item, type: "put" as const }));
+      if (puts.some((put) => decide(put, this.#live(put.key), WALL_MS).type !== "write")) return false;
+      return puts.every((put) => put.isRead || this.#apply(put.key, put));
+    }
+    const decision = decide(change, this.#live(key), WALL_MS);
+    if (decision.type !== "write") return false;
+    const { value = NO_BYTES, format, expiresAt } = decision;
+    const entry = {
+      ...NOT_FOUND,
+      found: decision.value !== undefined,
+      value,
+      format,
+      expiresAt,
+      version: ++this.#version,
+    };
+    this.#entries.set(key, entry);
+    this.#later(() => this.guess(key).version < entry.version && this.#copies.set(key, entry));
+    return decision.outcome;
+  }
+}
+
+export class SimulatedConnections {
+  readonly queue: EventQueue;
+  readonly keyspace: DelayedKeyspace;
+  readonly ports: ConnectionPorts;
+  scriptRuns = 0;
+  heldUpMs = 0;
+
+  constructor(
+    chance: Prng,
+    { isUnordered, delay }: { readonly isUnordered: boolean; readonly delay: Delay },
+  ) {
+    this.queue = new EventQueue(chance);
+    const later = (run: () => void) => this.queue.after(delay(), run);
+    this.keyspace = new DelayedKeyspace(later);
+    const run = (job: ScriptJob) => {
+      this.scriptRuns++;
+      return new Promise((resolve) => later(() => resolve(lua.take(job))));
+    };
+    const nothing = () => {};
+    const services = {
+      ...{ keyspace: this.keyspace, edits: new EditQueue(), counters: newCounters(), store: nothing },
+      ...{ scripts: { run }, scriptCache: new ScriptCache(nothing), statistics: new CommandStatistics() },
+      ...{ valueBytesMax: BYTES_MAX, wallMs: () => WALL_MS, onBug: console.error },
+    };
+    const wake = (connection: Connection) =>
+      this.queue.after(0, () => {
+        connection.resume();
+        connection.flush();
+      });
+    this.ports = {
+      ...{ services, isUnordered, wake, commandOf: newCommandFinder(), nowMs: () => this.queue.nowMs },
+      limits: { argumentsMax: 1_000, argumentBytesMax: BYTES_MAX, requestBytesMax: BYTES_MAX },
+      barrier: { pass: (work: () => void) => work() },
+      batches: new BatchPolicy(
+        2 ** 30,
+        () => true,
+        () => true,
+      ),
+      localSize: () => 0,
+      metrics: { hotKeys: { read: nothing }, read: nothing },
+      onHeldUp: (_: Connection, ms: number) => (this.heldUpMs += ms),
+    } as unknown as ConnectionPorts;
+  }
+
+  /** Opens a connection on which bytes take no time. `server` is the node's end of it. */
+  connect(server = new EventEmitter()): RawRedis {
+    const client = new EventEmitter();
+    const writingTo = (peer: EventEmitter) => (bytes: Uint8Array) => {
+      const chunk = Buffer.from(bytes);
+      queueMicrotask(() => peer.emit("data", chunk));
+    };
+    const ends = { writableLength: 0, pause: () => {}, resume: () => {} };
+    new Connection(
+      1,
+      Object.assign(server, { ...ends, write: writingTo(client) }) as unknown as Socket,
+      this.ports,
+    );
+    return new RawRedis(Object.assign(client, { write: writingTo(server) }) as unknown as Socket);
+  }
+
+  /** Runs events, and after each all promises, until `work` has settled. */
+  async finish<T>(work: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const result = work.finally(() => {
+      isSettled = true;
+    });
+    for (;;) {
+      await new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
+      if (isSettled) return result;
+      if (!this.queue.step(Number.POSITIVE_INFINITY)) throw new Error("A command was never answered");
+    }
+  }
+}

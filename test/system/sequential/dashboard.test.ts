@@ -1,0 +1,206 @@
+// Tests the dashboard at `/` in a real browser. It uses Debian's `chromium`, if that is installed.
+
+import { writeFileSync } from "node:fs";
+import { type Browser, chromium, type Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import type { MemberId } from "../../../src/base/ids.ts";
+import type { ClusterReport } from "../../../src/dashboard/node-and-cluster-reports.ts";
+import { connect } from "../../../src/index.ts";
+import { ClusterFolder } from "../../support/cluster-command.ts";
+import { hasProgram, run } from "../../support/programs.ts";
+
+const hasBrowser = await hasProgram("chromium", ["--version"]);
+if (!hasBrowser)
+  console.warn("No chromium here: the page is not tested in a browser (apt-get install chromium)");
+
+/** Flags that keep the browser from contacting any host but the node under test. */
+const QUIET = ["--disable-quic", "--no-first-run", "--disable-background-networking"];
+const ALONE = ["--disable-component-update", "--disable-sync"];
+const MARKUP = "<img src=x onerror=document.title='taken'><script>document.title='taken'</script>";
+
+let browser: Browser;
+let folder: ClusterFolder;
+
+beforeAll(async () => {
+  if (!hasBrowser) return;
+  const executablePath = (await run("sh", ["-c", "command -v chromium"])).trim();
+  browser = await chromium.launch({ executablePath, args: [...QUIET, ...ALONE] });
+});
+afterAll(() => browser?.close());
+beforeEach(() => {
+  folder = new ClusterFolder();
+});
+afterEach(() => folder.remove());
+
+interface Opening {
+  readonly login?: { readonly username: string; readonly password: string };
+  /** Modifies the node's cluster report before the page receives it. */
+  readonly report?: (report: ClusterReport) => ClusterReport;
+}
+
+/** Expands a cluster report to a thousand members, of which the last is dead. */
+function asThousand(report: ClusterReport): ClusterReport {
+  const [member] = report.members;
+  const members = Array.from({ length: 1000 }, (_, index) => {
+    const liveness = index === 999 ? "dead" : "alive";
+    return { ...member!, id: `n${index}` as MemberId, liveness, isSettled: true } as const;
+  });
+  return { ...report, members };
+}
+
+/** Opens the dashboard, and collects the page's errors and its requests to other hosts in `problems`. */
+async function open(address: string, { login, report }: Opening = {}) {
+  const problems: string[] = [];
+  const context = await browser.newContext({ ...(login && { httpCredentials: login }) });
+  const page = await context.newPage();
+  if (report !== undefined)
+    await page.route("**/page/cluster*", async (route) => {
+      const told = await fetch(route.request().url()).then(
+        (answer) => answer.json(),
+        () => undefined,
+      );
+      if (told === undefined) await route.abort();
+      else await route.fulfill({ json: report(told as ClusterReport) });
+    });
+  page.on("pageerror", ({ message }) => problems.push(message));
+  page.on("console", (message) => message.type() === "error" && problems.push(message.text()));
+  page.on("request", (request) => {
+    if (!/^data:/.test(request.url()) && new URL(request.url()).host !== address)
+      problems.push(request.url());
+  });
+  await page.goto(`http://${address}/`);
+  return { page, problems };
+}
+
+const text = (page: Page, selector: string): Promise<string> => page.locator(selector).innerText();
+const degree = (page: Page, wanted: string) => page.locator(`#verdict[data-degree=${wanted}]`).waitFor();
+
+describe.runIf(hasBrowser)("The page", () => {
+  test("shows a node that is killed and one that is added, and keys as text", async () => {
+    await folder.run("start", "--nodes", "5", "--port", "0", "--memory", "16mb", "--detach");
+    const [first] = folder.nodes();
+    const { page, problems } = await open(first!.address);
+    await degree(page, "safe");
+    const cache = await connect(`ringhold://${first!.address}`, { timeout: 30_000 });
+    await cache.set(MARKUP, { [MARKUP]: MARKUP }, { tags: [MARKUP] });
+    await cache.close();
+
+    await page.fill("#key", MARKUP);
+    await page.keyboard.press("Enter");
+    await page.locator("#found pre").waitFor();
+    expect(await text(page, "#found")).toContain(MARKUP);
+    expect(JSON.parse(await text(page, "#found pre"))).toEqual({ [MARKUP]: MARKUP });
+    await page.fill("#key", "<img");
+    await page.click("#search");
+    await page.locator("#matches button").click();
+    await page.locator("#found pre").waitFor();
+    expect(await page.locator("#matches li").allInnerTexts()).toEqual([MARKUP]);
+    expect(await page.locator("img").count()).toBe(0);
+    expect(await page.title()).toMatch(/^SAFE/);
+
+    await folder.run("kill", "node-3");
+    await degree(page, "degraded");
+    await page.locator("#journal li", { hasText: "node-3 is dead" }).waitFor();
+    await page.locator("#sentence", { hasText: "node-3 is dead" }).waitFor();
+
+    const added = folder.run("add");
+    await page.locator("#nodes tr", { hasText: "node-6" }).waitFor();
+    await added;
+    await degree(page, "safe");
+    await page.locator("#nodes tr", { hasText: "node-6" }).locator("td", { hasText: "active" }).waitFor();
+    expect(problems).toEqual([]);
+  });
+
+  test("tells the truth when three of five nodes are killed, and follows the recovery", {
+    tags: "soak",
+  }, async () => {
+    await folder.run("start", "--nodes", "5", "--port", "0", "--memory", "16mb", "--detach");
+    const cluster = folder.open();
+    // Use the second survivor, which discards its own state and joins the new cluster instead of founding it.
+    const { address } = cluster.nodes()[1]!;
+    const { page, problems } = await open(address);
+    const shows = (selector: string, hasText: string | RegExp) =>
+      page.locator(selector, { hasText }).first().waitFor();
+    const metrics = async () => await (await fetch(`http://${address}/metrics`)).text();
+    await using cache = await connect(`ringhold://${address}`, { timeout: 30_000 });
+    await Promise.all(Array.from({ length: 300 }, (_, index) => cache.set(`user:${index}`, index)));
+    await degree(page, "safe");
+    await shows("#key-total", "About 300 keys");
+    await shows("#nodes td", address);
+    await shows("#advice", "If one process fails");
+    expect(await page.locator("figure:has(.axis time)").count()).toBe(await page.locator("figure").count());
+    expect(await metrics()).toContain("\nringhold_slots_unavailable 0\n");
+
+    await Promise.all(["node-3", "node-4", "node-5"].map((name) => cluster.kill(name)));
+    await degree(page, "unavailable");
+    await shows("#sentence", /^UNAVAILABLE: writes.* fail for all keys.*node-3, node-4, node-5\)$/);
+    await shows("#advice", "Next, the cache continues when");
+    await shows("#ring-note", /^0 of 16,384 slots/);
+    await shows("#journal li", "node-2 sees an outage");
+    expect(await metrics()).toContain("\nringhold_slots_unavailable 16384\n");
+    // Writes to a key with two surviving replicas succeed until the survivors' membership lease expires.
+    const refused = () => expect(cache.set("refused", 1, { timeout: 2_000 })).rejects.toThrow();
+    await vi.waitFor(refused, { timeout: 30_000 });
+    await shows("figure[data-fault]", "Failed calls");
+
+    await Promise.all([cluster.add(), cluster.add(), cluster.add()]);
+    await degree(page, "safe");
+    await shows("#journal li", "founded a new cluster with no keys");
+    await shows("#journal li", "discarded its data");
+    await shows("#journal li", "node-2 sees the outage end");
+    await shows("#key-total", "About 0 keys");
+    await cache.set("user:new", 1);
+    await cluster.untilSafe();
+    await page.fill("#key", "user:");
+    await page.click("#search");
+    await shows("#matches", "found");
+    expect(await page.locator("#matches li").allInnerTexts()).toEqual(["user:new"]);
+    expect(problems).toEqual([]);
+  });
+
+  test("the dashboard points to other nodes when its own node is gone", async () => {
+    await folder.run("start", "--nodes", "2", "--port", "0", "--memory", "16mb", "--detach");
+    const [first, second] = folder.nodes();
+    const { page } = await open(first!.address);
+    await page.locator("#nodes tr", { hasText: "node-2" }).waitFor();
+
+    await folder.run("kill", "node-1");
+    await degree(page, "silent");
+    expect(await page.getAttribute("#ring", "aria-label")).toBe("Unknown");
+
+    await page.locator("#advice a", { hasText: "node-2" }).click();
+    await page.waitForURL(`http://${second!.address}/`);
+    // In a two-node cluster, the surviving node continues alone after a few seconds.
+    await degree(page, "unsafe");
+  });
+
+  test("the dashboard lists 100 of 1,000 nodes, including the dead and the selected one", async () => {
+    await folder.run("start", "--nodes", "2", "--port", "0", "--memory", "16mb", "--detach");
+    const [first] = folder.nodes();
+    const { page, problems } = await open(first!.address, { report: asThousand });
+    await page.locator("#nodes tr").first().waitFor();
+
+    expect(await page.locator("#nodes tr").count()).toBe(100);
+    expect(await text(page, "#nodes tr:first-child")).toMatch(/n999\s+dead/);
+    expect(await text(page, "#nodes-left")).toMatch(/^900 more/);
+    await page.selectOption("#chosen", "n500");
+    expect(await text(page, "#nodes tr[data-chosen]")).toContain("n500");
+    expect(problems).toEqual([]);
+  });
+
+  test("is for those who have the secret", async () => {
+    const secret = "a secret of sixteen or more bytes";
+    const file = `${folder.state}.secret`;
+    writeFileSync(file, secret, { mode: 0o600 });
+    const nodes = ["--nodes", "2", "--port", "0", "--memory", "16mb"];
+    await folder.run("start", ...nodes, "--secret-file", file, "--detach");
+    const [first] = folder.nodes();
+
+    await expect(open(first!.address)).rejects.toThrow("ERR_INVALID_AUTH_CREDENTIALS");
+    const { page, problems } = await open(first!.address, {
+      login: { username: "default", password: secret },
+    });
+    await degree(page, "fragile");
+    expect(problems).toEqual([]);
+  });
+});

@@ -1,0 +1,88 @@
+// Smoke tests of the benchmarks. They check that short runs give consistent results, and ignore speed.
+
+import { describe, expect, test, vi } from "vitest";
+import { measureFloor } from "../../../bench/micro/floors.ts";
+import { measurePath } from "../../../bench/micro/path.ts";
+import { hasClient, openTarget } from "../../../src/benchmarks/load/clients.ts";
+import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu-time.ts";
+import { measure } from "../../../src/benchmarks/load/load-run.ts";
+import { fill, keyOf } from "../../../src/benchmarks/load/workload.ts";
+
+// A busy machine may complete no call in such a short run, so the tests repeat it until it counts some.
+const WORK = { valueBytes: 100, keys: 200, outstanding: 8, warmupMs: 20, measureMs: 60 } as const;
+
+describe("measure", () => {
+  test("counts calls, and finds all values right, against a client that asks nobody", async () => {
+    const target = await openTarget({ client: "null", addresses: [], pids: [] });
+    await fill(target, WORK);
+
+    const result = await vi.waitUntil(async () => {
+      const measured = await measure(target, { ...WORK, operation: "get" });
+      return measured.operationsPerSecond > 0 && measured;
+    }, 20_000);
+
+    expect(result.wrong).toBe(0);
+    expect(result.p50Ms).toBeLessThanOrEqual(result.p999Ms);
+  });
+
+  test("counts values that are not what was stored", async () => {
+    const target = await openTarget({ client: "null", addresses: [], pids: [] });
+
+    await vi.waitFor(async () => {
+      const result = await measure(target, { ...WORK, operation: "getMany", batch: 10 });
+
+      expect(result.wrong).toBeGreaterThan(0);
+    });
+  });
+
+  test("keeps to the rate of an open loop", async () => {
+    const target = await openTarget({ client: "null", addresses: [], pids: [] });
+    await fill(target, WORK);
+
+    await vi.waitFor(async () => {
+      const result = await measure(target, { ...WORK, operation: "get", rate: 2_000, measureMs: 300 });
+
+      expect(result.operationsPerSecond).toBeGreaterThan(1_000);
+      expect(result.operationsPerSecond).toBeLessThan(4_000);
+    });
+  });
+});
+
+test("keyOf makes keys of 24 bytes that differ by size and number", () => {
+  const keys = [keyOf(100, 1), keyOf(100, 2), keyOf(1_024, 1)];
+
+  expect(new Set(keys).size).toBe(3);
+  for (const key of keys) expect(key.length).toBe(24);
+});
+
+test("cpuMicrosOf sees this process work and knows nothing of one that is not there", () => {
+  expect(cpuMicrosOf([process.pid])).toBeGreaterThan(0);
+  expect(cpuMicrosOf([2 ** 22 + 1])).toBe(0);
+});
+
+test("hasClient returns true for clients that need no package", () => {
+  expect(hasClient("null")).toBe(true);
+  expect(hasClient("ringhold")).toBe(true);
+});
+
+// These tests run concurrently, because they mostly wait for their nodes to form a cluster.
+test.concurrent.each(["get", "set", "getMany"] as const)(
+  "the way without sockets answers a %s rightly",
+  async (operation) => {
+    await vi.waitFor(async () => {
+      const result = await measurePath({ operation, outstanding: 8, keys: 100, measureMs: 150 });
+
+      expect(result.operationsPerSecond).toBeGreaterThan(0);
+      expect(result.wrong).toBe(0);
+    }, 120_000);
+  },
+);
+
+test.each(["tcp", "ws"] as const)("an echo over %s comes back", async (echo) => {
+  await vi.waitFor(async () => {
+    const floor = await measureFloor(echo, 64, 60);
+
+    expect(floor.perSecond).toBeGreaterThan(0);
+    expect(floor.p50Ms).toBeGreaterThan(0);
+  }, 120_000);
+});

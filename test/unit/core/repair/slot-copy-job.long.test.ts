@@ -1,0 +1,492 @@
+// Tests the copying of hash slots to one node (`a`) from replicas that run the real request handler.
+
+import { beforeAll, describe, expect, test, vi } from "vitest";
+import type { Hashes } from "../../../../src/base/hashing/hash.ts";
+import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import { allSlots, type MemberId, type Slot } from "../../../../src/base/ids.ts";
+import { PULL_ENTRIES_MAX } from "../../../../src/core/messages/limits.ts";
+import type { Pull } from "../../../../src/core/messages/replicas.ts";
+import type { Entry } from "../../../../src/core/messages/values.ts";
+import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
+import { type CopyJob, SlotCopyJob } from "../../../../src/core/repair/slot-copy-job.ts";
+import { loadHashes } from "../../../../src/io/hashes.ts";
+import { at, entry, makeFixture, sent, version } from "../fixture.ts";
+
+const SLOT = slotOfKey("k");
+const MEMBERS = ["a", "b", "c"];
+let hashes: Hashes;
+
+beforeAll(async () => {
+  hashes = await loadHashes();
+});
+
+function makeCopy(over: Partial<CopyJob> = {}) {
+  const nodes = new Map(MEMBERS.map((id) => [id, makeFixture(hashes, MEMBERS, { self: id as MemberId })]));
+  const a = nodes.get("a")!;
+  const done: [Slot, number][] = [];
+  const job: CopyJob = {
+    ringId: a.ring.id,
+    isPreCopy: false,
+    isComparison: false,
+    slots: [SLOT],
+    candidates: () => ["b", "c"] as MemberId[],
+    needed: () => 2,
+    enough: () => 2,
+    waitsForFilling: () => true,
+    isRequired: () => true,
+    waitsForLeft: () => false,
+    isUrgent: () => false,
+    done: (slot, sources) => done.push([slot, sources]),
+    ...over,
+  };
+  const told: [string, string][] = [];
+  const lags = (member: MemberId, key: string) => told.push([member, key]);
+  const isDead = (copied: Entry) => a.replica.isDead(copied);
+  const copy = new SlotCopyJob({ ...a, isServing: () => false, lags, isDead, copied: () => {} }, job);
+  const pulls: [string, Pull][] = [];
+  const queries: [string, string][] = [];
+  /** Delivers requests and replies until none are left. Members in `deaf` receive nothing. */
+  const deliver = (ms: number, deaf: readonly string[] = []) => {
+    for (let batch = sent(a.outbox.take()); batch.length > 0; batch = sent(a.outbox.take())) {
+      for (const [to, message] of batch) {
+        if (message.kind === "absenceQuery") {
+          queries.push([to, message.key]);
+          const cause = nodes.get(to)!.replica.explainAbsence(message);
+          copy.absenceReplied(to as MemberId, { kind: "absenceReply", id: message.id, cause }, at(ms));
+        }
+        if (message.kind !== "pull") continue;
+        pulls.push([to, message]);
+        if (!deaf.includes(to))
+          copy.pulled(to as MemberId, answerPull(message, nodes.get(to)!, false), at(ms));
+      }
+    }
+  };
+  const advance = (ms: number, deaf: readonly string[] = []) => {
+    copy.advance(at(ms));
+    deliver(ms, deaf);
+  };
+  return { ...a, node: (id: string) => nodes.get(id)!, copy, done, pulls, queries, told, advance };
+}
+
+const COMPARISON = { isComparison: true, enough: () => 1 };
+
+function forget(node: ReturnType<typeof makeFixture>): void {
+  node.slots.reset();
+  node.slots.adopt(node.ring, node.view.self, false);
+}
+
+/** Stores about two entries in each of the first 400 slots. */
+function fill({ store }: ReturnType<typeof makeFixture>): void {
+  for (let index = 0; index < 40_000; index++) {
+    const key = `key:${index}`;
+    if (slotOfKey(key) < 400) store.merge(slotOfKey(key), entry({ key }), at(0).wallMs);
+  }
+}
+
+describe("SlotCopyJob", () => {
+  test("finishes a slot after enough sources, with the union of their entries", () => {
+    const { copy, node, store, done, advance } = makeCopy();
+    node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    node("c").store.merge(SLOT, entry({ version: version(2) }), at(1).wallMs);
+
+    advance(10);
+
+    expect(done).toEqual([[SLOT, 2]]);
+    expect(copy.isDone).toBe(true);
+    expect(store.peek(SLOT, "k")?.version).toBe(version(2));
+  });
+
+  test("notifies the current or an earlier source if it holds an older version", () => {
+    for (const [b, c] of [
+      [1, 2],
+      [2, 1],
+    ] as const) {
+      const { node, told, advance } = makeCopy();
+      node("b").store.merge(SLOT, entry({ version: version(b) }), at(1).wallMs);
+      node("c").store.merge(SLOT, entry({ version: version(c) }), at(1).wallMs);
+
+      advance(10);
+
+      expect(told).toEqual([[b < c ? "b" : "c", "k"]]);
+    }
+  });
+
+  test("also notifies sources not yet asked, in case this node loses the slot first", () => {
+    const { node, store, told, advance } = makeCopy();
+    store.merge(SLOT, entry({ version: version(3) }), at(1).wallMs);
+    for (const id of ["b", "c"]) node(id).store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+
+    advance(1);
+
+    expect(told).toEqual(
+      expect.arrayContaining([
+        ["b", "k"],
+        ["c", "k"],
+      ]),
+    );
+  });
+
+  test("notifies a source that lacks a local entry, unless the source purged it", () => {
+    const lacking = makeCopy(COMPARISON);
+    lacking.store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    const forgetful = makeCopy(COMPARISON);
+    forgetful.store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    for (const id of ["b", "c"]) forgetful.node(id).store.raiseFloor(SLOT, version(1));
+
+    lacking.advance(10);
+    forgetful.advance(10);
+
+    expect(lacking.told).toEqual([
+      ["b", "k"],
+      ["c", "k"],
+    ]);
+    expect(forgetful.told).toEqual([]);
+  });
+
+  test("keeps the previous entry over an abandoned attempt's version, and notifies its holder", () => {
+    const { node, replica, replicate, store, told, advance } = makeCopy(COMPARISON);
+    const operation = { opClient: 4, opSeq: 2 } as const;
+    const done = entry({ ...operation, opAttempt: 2, version: version(1) });
+    const dead = entry({ ...operation, opAttempt: 1, version: version(9) });
+    replica.replicate(replicate({ entry: done }), "b" as MemberId, at(1));
+    node("b").store.merge(SLOT, done, at(1).wallMs);
+    node("c").store.merge(SLOT, dead, at(1).wallMs);
+
+    advance(10);
+
+    expect(store.peek(SLOT, "k")?.version).toBe(version(1));
+    expect(told).toEqual([["c", "k"]]);
+  });
+
+  test("queries sources in sequence, so that no entry is sent twice", () => {
+    const { copy, node, pulls, advance } = makeCopy();
+    for (const id of ["b", "c"]) node(id).store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+
+    advance(10);
+
+    expect(copy).toMatchObject({ isDone: true, entriesReceived: 1 });
+    expect(pulls.map(([to]) => to)).toEqual(["b", "c"]);
+  });
+
+  test("asks no more sources than needed", () => {
+    const { done, pulls, advance } = makeCopy({ needed: () => 1 });
+
+    advance(10);
+
+    expect(done).toEqual([[SLOT, 1]]);
+    expect(pulls.map(([to]) => to)).toEqual(["b"]);
+  });
+
+  test("transfers no entry when the slot's digests are equal", () => {
+    const { node, store, copy, advance } = makeCopy();
+    for (const one of [store, node("b").store, node("c").store]) one.merge(SLOT, entry(), at(1).wallMs);
+
+    advance(10);
+
+    expect(copy.isDone).toBe(true);
+    expect(copy.entriesReceived).toBe(0);
+  });
+
+  test("finishes a slot when all sources have lost their data too", () => {
+    const { node, done, advance } = makeCopy();
+    forget(node("b"));
+    forget(node("c"));
+
+    advance(10);
+
+    expect(done).toEqual([[SLOT, 0]]);
+  });
+
+  test("waits for an unreachable source until it is removed", () => {
+    const { usable, gone, done, advance } = makeCopy();
+    usable.delete("c");
+    advance(10);
+    expect(done).toEqual([]);
+
+    gone.add("c");
+    advance(200);
+
+    expect(done).toEqual([[SLOT, 1]]);
+  });
+
+  test("needs one reply when it is told not to wait for unreachable sources", () => {
+    const { usable, done, advance } = makeCopy(COMPARISON);
+    usable.delete("b");
+    usable.delete("c");
+    advance(10);
+    expect(done).toEqual([]);
+
+    usable.add("b");
+    advance(200);
+
+    expect(done).toEqual([[SLOT, 1]]);
+  });
+
+  test.each(["did not answer", "was lost"])("asks a source again that %s", (why) => {
+    const { copy, done, advance, pulls } = makeCopy();
+    advance(10, ["c"]);
+    expect(done).toEqual([]);
+
+    if (why === "was lost") copy.memberLost("c" as MemberId, at(20));
+    advance(why === "was lost" ? 200 : 2_100);
+    advance(2_300);
+
+    expect(done).toEqual([[SLOT, 2]]);
+    expect(pulls.map(([to]) => to)).toEqual(["b", "c", "c"]);
+  });
+
+  test("pulls a slot again at once when a client waits for it, but not for each request", () => {
+    const { node, copy, pulls, advance } = makeCopy({ isUrgent: () => true });
+    Object.assign(node("c").slots, { isCopySource: () => false, isFilling: () => true });
+    advance(10);
+    advance(20);
+    expect(pulls.map(([to]) => to)).toEqual(["b", "c"]);
+
+    for (const ms of [30, 40]) {
+      copy.demand(SLOT);
+      advance(ms);
+    }
+
+    expect(pulls.map(([to]) => to)).toEqual(["b", "c", "c"]);
+    expect(copy.deadline()).toBe(at(80).monoMs);
+  });
+
+  test("retries after a pause when a source replied for another ring", () => {
+    const { node, done, advance } = makeCopy();
+    const c = node("c");
+    Object.assign(c.view, { ring: undefined });
+    advance(10);
+    expect(done).toEqual([]);
+
+    Object.assign(c.view, { ring: c.ring });
+    advance(20);
+    expect(done).toEqual([]);
+    advance(200);
+
+    expect(done).toEqual([[SLOT, 2]]);
+  });
+
+  test("copies a large slot in several replies, and looks for stale values in several steps", () => {
+    const { node, store, done, pulls, advance } = makeCopy({ needed: () => 1 });
+    const source = node("b").store;
+    const keys = Array.from({ length: 1_300 }, (_, index) => `{k}${index}`);
+    for (const key of keys) source.merge(SLOT, entry({ key, version: version(1) }), at(1).wallMs);
+    source.raiseFloor(SLOT, version(2));
+    store.merge(SLOT, entry({ key: "{k}forgotten", version: version(1) }), at(1).wallMs);
+
+    for (const ms of [10, 11]) advance(ms);
+    expect(done).toEqual([]);
+    advance(12);
+
+    expect(done).toEqual([[SLOT, 1]]);
+    expect(pulls).toHaveLength(3);
+    expect(store.count(SLOT)).toBe(1_300);
+    expect(store.digest(SLOT)).toEqual(source.digest(SLOT));
+  });
+
+  test("stores copied entries even below the local purge floor", () => {
+    const { node, store, advance } = makeCopy({ needed: () => 1 });
+    node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    store.raiseFloor(SLOT, version(5));
+
+    advance(10);
+
+    expect(store.peek(SLOT, "k")?.version).toBe(version(1));
+  });
+
+  test("keeps a value that one source lacks below its floor, and asks that source why", () => {
+    const { node, store, change, done, advance, queries } = makeCopy();
+    change.hasPurgeLogs = true;
+    for (const holder of [store, node("c").store])
+      holder.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    node("b").store.raiseFloor(SLOT, version(5));
+
+    advance(10);
+
+    expect(queries).toEqual([["b", "k"]]);
+    expect(done).toEqual([[SLOT, 2]]);
+    expect(store.peek(SLOT, "k")?.version).toBe(version(1));
+  });
+
+  test("drops only entries whose tombstones the source may have purged", () => {
+    const { node, store, advance } = makeCopy({ needed: () => 1 });
+    const now = at(10);
+    store.merge(SLOT, entry({ key: "{k}forgotten", version: version(1) }), now.wallMs);
+    store.merge(SLOT, entry({ key: "{k}newer", version: version(5) }), now.wallMs);
+    const deleted = { value: undefined, format: 0 } as const;
+    store.merge(SLOT, entry({ key: "{k}deleted", version: version(7), ...deleted }), now.wallMs);
+    node("b").store.raiseFloor(SLOT, version(3));
+
+    advance(10);
+    store.sweep(now.wallMs, 100);
+
+    expect(store.peek(SLOT, "{k}forgotten")).toBeUndefined();
+    expect(store.peek(SLOT, "{k}newer")?.version).toBe(version(5));
+    // The tombstone must be kept for now. Dropping it would raise the slot's floor (the version below which
+    // copies are rejected), and block the entries from the next replica.
+    expect(store.peek(SLOT, "{k}deleted")).toMatchObject({ version: version(7), value: undefined });
+    expect(store.floor(SLOT)).toBe(version(3));
+  });
+
+  test.each([
+    ["a planned copy", { isPlanned: true }, 16],
+    ["a restore", {}, 16],
+    ["copies that agree", { isSame: true }, 16],
+    ["a pre-copy with a source down", { isPreCopy: true, isDown: true }, 16],
+    ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
+    ["an idle source", { isPlanned: true, isIdle: true }, 0],
+  ])("pulled sets the pause after a reply that is 8 ms late for %s", (_, job, pauseMs) => {
+    const slots = [...Array(400).keys()] as Slot[];
+    const { copy, node, outbox, usable } = makeCopy({ ...job, slots, needed: () => 1 });
+    if (!("isSame" in job)) fill(node("b"));
+    if ("isDown" in job) usable.delete("c");
+    copy.advance(at(0));
+
+    for (const ms of [1, 10]) {
+      const pull = sent(outbox.take())[0]![1] as Pull;
+      copy.pulled("b" as MemberId, answerPull(pull, node("b"), !("isIdle" in job)), at(ms));
+    }
+
+    const isSent = sent(outbox.take()).length > 0;
+    expect(isSent ? 0 : copy.deadline() - at(10).monoMs).toBe(pauseMs);
+  });
+
+  test("advance compares 256 slots in a pull, and fetches the one entry that only the second source has", () => {
+    const { copy, node, store, pulls, advance } = makeCopy({ slots: allSlots() });
+    node("c").store.merge(SLOT, entry({ version: version(2) }), at(1).wallMs);
+    for (let ms = 0; ms < 32; ms++) copy.pump(at(ms));
+
+    advance(32);
+
+    expect(copy.isDone).toBe(true);
+    expect(store.peek(SLOT, "k")?.version).toBe(version(2));
+    expect(pulls.length).toBe(2 * (1 + allSlots().length / 256));
+  });
+
+  test("advance passes a lost source's slots on in several steps", () => {
+    const needed = vi.fn(() => 1);
+    const { copy, usable } = makeCopy({ slots: allSlots(), needed });
+    for (let ms = 0; ms < 32; ms++) copy.pump(at(ms));
+    usable.delete("b");
+    needed.mockClear();
+
+    copy.advance(at(32));
+    expect(needed.mock.calls.length).toBe(1_024);
+    for (let step = 0; step < 30; step++) copy.pump(at(copy.deadline()));
+
+    expect(needed.mock.calls.length).toBe(allSlots().length);
+  });
+
+  test("pulled pauses all sources of a pre-copy after a late reply, and then asks another one", () => {
+    const lists = [..."bc"].map((id) => [id as MemberId]);
+    const slots = [...Array(400).keys()] as Slot[];
+    const { copy, node, outbox } = makeCopy({
+      isPreCopy: true,
+      slots,
+      candidates: (slot) => lists[slot % 2]!,
+    });
+    for (const id of "bc") fill(node(id));
+    copy.advance(at(0));
+
+    for (const ms of [1, 10])
+      for (const [to, pull] of sent(outbox.take()))
+        copy.pulled(to as MemberId, answerPull(pull as Pull, node(to), true), at(ms));
+
+    expect(sent(outbox.take())).toEqual([]);
+    expect(copy.deadline()).toBe(at(26).monoMs);
+    copy.pump(at(26));
+    expect(sent(outbox.take()).map(([to]) => to)).toEqual(["c"]);
+  });
+
+  test.each([
+    [3, 256, { isPlanned: false }],
+    [3, 256, { isPlanned: true }],
+    [1, 256, { isPreCopy: true }],
+  ])(
+    "pulled keeps %i pulls of %i slots in flight when sources serve clients, with %j",
+    (pulls, size, job) => {
+      const lists = [..."bcdefg"].map((id) => [id as MemberId]);
+      const slots = [...Array(2_000).keys()] as Slot[];
+      const { copy, node, outbox, usable } = makeCopy({
+        slots,
+        ...job,
+        candidates: (slot) => lists[slot % 6]!,
+      });
+      for (const id of lists.flat()) usable.add(id);
+      fill(node("b"));
+      for (let ms = 0; ms < 4; ms++) copy.advance(at(ms));
+
+      for (const [to, pull] of sent(outbox.take()))
+        copy.pulled(to as MemberId, answerPull(pull as Pull, node("b"), true), at(4));
+
+      expect(sent(outbox.take()).map(([, pull]) => (pull as Pull).slots.length)).toEqual(
+        Array(pulls).fill(size),
+      );
+    },
+  );
+
+  test.each([
+    [1, false],
+    [2, true],
+  ])("demand after %i requests moves a slot with a quorum ahead: %s", (requests, isAhead) => {
+    const { copy, done, advance } = makeCopy({ slots: [...Array(2_000).keys()] as Slot[], isPlanned: true });
+
+    for (let count = 0; count < requests; count++) copy.demand(1_999 as Slot);
+    advance(1);
+
+    expect(done.some(([slot]) => slot === 1_999)).toBe(isAhead);
+  });
+
+  test("demand gets a slot copied once, ahead of the slots that are not queued yet", () => {
+    const slots = [...Array(2_000).keys()] as Slot[];
+    const { copy, done, advance } = makeCopy({ slots, isUrgent: () => true });
+    advance(1);
+
+    copy.demand(1_999 as Slot);
+    advance(2);
+    expect(done).toContainEqual([1_999, 2]);
+    expect(copy.isDone).toBe(false);
+    for (const ms of [3, 4]) advance(ms);
+
+    expect(done).toHaveLength(2_000);
+  });
+
+  test("copies a slot's eviction floor and cleared version from its source", () => {
+    const { node, store, advance } = makeCopy({ needed: () => 1 });
+    store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    node("b").store.clear(SLOT, version(4));
+
+    advance(10);
+
+    expect(store.clearedVersion(SLOT)).toBe(version(4));
+    expect(store.peek(SLOT, "k")).toBeUndefined();
+  });
+});
+
+test.each([
+  [255, 1],
+  [256, 1],
+  [600, 1],
+  [40, 100_000],
+])("answerPull keeps a hurried reply within its limits for slots of %i values of %i bytes", (count, size) => {
+  const source = makeFixture(hashes);
+  const slots = [1, 2, 3] as Slot[];
+  const value = new Uint8Array(size);
+  for (const slot of slots)
+    for (let index = 0; index < count; index++)
+      source.store.merge(slot, entry({ key: `${slot}:${index}`, value }), at(1).wallMs);
+  const pull = {
+    kind: "pull",
+    id: 1,
+    ringId: source.ring.id,
+    isRehearsal: true,
+    slots,
+    digests: [],
+    after: "",
+  } as const;
+
+  const { entries } = answerPull(pull, { ...source, isHurried: true }, true);
+
+  expect(entries.length).toBeGreaterThan(0);
+  expect(entries.length).toBeLessThanOrEqual(Math.min(PULL_ENTRIES_MAX, 2 ** 20 / size));
+});

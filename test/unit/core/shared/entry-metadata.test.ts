@@ -1,0 +1,134 @@
+import fc from "fast-check";
+import { pack, unpack } from "msgpackr";
+import { describe, expect, test } from "vitest";
+import type { Entry, ValueFormat } from "../../../../src/core/messages/values.ts";
+import {
+  asHeldWithoutMetadata,
+  bareValue,
+  dataVersionOf,
+  freshUntil,
+  hasMetadata,
+  loadMsOf,
+  type Metadata,
+  staleMsOf,
+  TAG_BYTES_MAX,
+  TAGS_MAX,
+  tagHashesOf,
+  tagsOf,
+  withMetadata,
+  withMetadataOf,
+  withoutMetadata,
+} from "../../../../src/core/shared/entry-metadata.ts";
+
+const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
+const format = fc.constantFrom<ValueFormat>(0, 1, 2, 3);
+const terms: fc.Arbitrary<Metadata> = fc.record({
+  staleMs: fc.oneof(fc.constant(0), fc.nat({ max: 2 ** 48 - 1 })),
+  loadMs: fc.nat({ max: 2 ** 32 - 1 }),
+  since: fc.maxSafeNat(),
+  tags: fc.array(fc.record({ hash: fc.nat({ max: 2 ** 32 - 1 }), text: bytes(TAG_BYTES_MAX) }), {
+    maxLength: TAGS_MAX,
+  }),
+});
+
+describe("Entry metadata", () => {
+  test("withMetadata round-trips both the metadata and the value", () => {
+    fc.assert(
+      fc.property(bytes(300), format, terms, (value, inner, given) => {
+        const wrapped = withMetadata(value, inner, given);
+
+        expect(hasMetadata(0, wrapped)).toBe(true);
+        expect(staleMsOf(wrapped)).toBe(given.staleMs);
+        expect(loadMsOf(wrapped)).toBe(given.loadMs);
+        expect(dataVersionOf({ format: 0, value: wrapped, version: 9 })).toBe(given.since || 9);
+        expect(tagHashesOf(wrapped)).toEqual(given.tags.map(({ hash }) => hash));
+        expect(tagsOf(wrapped)).toEqual(given.tags.map(({ text }) => text));
+        expect(bareValue({ format: 0, value: wrapped })).toEqual({ format: inner, value });
+      }),
+    );
+  });
+
+  test("hasMetadata is false for plain msgpack values and for other formats", () => {
+    fc.assert(
+      fc.property(fc.anything({ maxDepth: 2 }), (value) => {
+        expect(hasMetadata(0, pack(value))).toBe(false);
+      }),
+    );
+    expect(hasMetadata(2, withMetadata(new Uint8Array(3), 1, { staleMs: 0, loadMs: 0, tags: [] }))).toBe(
+      false,
+    );
+    expect(hasMetadata(0, undefined)).toBe(false);
+  });
+
+  test("makes a plain msgpack decoder throw", () => {
+    const wrapped = withMetadata(new Uint8Array([1, 2]), 2, { staleMs: 1, loadMs: 1, tags: [] });
+
+    expect(() => unpack(wrapped)).toThrow(/extension/);
+  });
+
+  test("withMetadataOf carries the metadata over to a new value", () => {
+    const tags = [{ hash: 9, text: new Uint8Array([65]) }];
+    const before = {
+      format: 0 as ValueFormat,
+      value: withMetadata(new Uint8Array(2), 3, { staleMs: 5, loadMs: 1, tags }),
+    };
+    const next = { format: 1 as ValueFormat, value: new Uint8Array([7, 8, 9]) };
+
+    const after = withMetadataOf(before, next);
+
+    expect(bareValue(after)).toEqual(next);
+    expect([staleMsOf(after.value), tagHashesOf(after.value)]).toEqual([5, [9]]);
+    expect(withMetadataOf({ format: 2, value: new Uint8Array(1) }, next)).toBe(next);
+  });
+
+  test("freshUntil subtracts the stale period from the expiry, if the entry has both", () => {
+    const value = withMetadata(new Uint8Array(2), 3, { staleMs: 50, loadMs: 1, tags: [] });
+
+    expect(freshUntil({ expiresAt: 1_000, format: 0, value })).toBe(950);
+    expect(freshUntil({ expiresAt: 0, format: 0, value })).toBe(0);
+    expect(freshUntil({ expiresAt: 1_000, format: 2, value: new Uint8Array(9) })).toBe(1_000);
+  });
+
+  describe("for a node without metadata support", () => {
+    const tags = [{ hash: 1, text: new Uint8Array([116]) }];
+    const value = new Uint8Array([1, 2]);
+    const kept = (over: Partial<Metadata>) => ({
+      format: 0 as ValueFormat,
+      value: withMetadata(value, 2, { staleMs: 100, loadMs: 1, tags: [], ...over }),
+      ttlMs: 150,
+    });
+    const entry = (over: Partial<Metadata>): Entry => {
+      const { ttlMs, ...rest } = kept(over);
+      return {
+        ...rest,
+        key: "k",
+        version: 9,
+        origin: 1,
+        expiresAt: ttlMs,
+        opClient: 0,
+        opSeq: 0,
+        opAttempt: 1,
+      };
+    };
+
+    test("withoutMetadata keeps only the fresh TTL, and returns undefined for tagged or negative entries", () => {
+      expect(withoutMetadata(kept({}))).toEqual({ format: 2, value, ttlMs: 50 });
+      expect(withoutMetadata(kept({ tags }))).toBeUndefined();
+      expect(withoutMetadata(kept({ isNegative: true }))).toBeUndefined();
+      expect(withoutMetadata({ format: 1, value, ttlMs: 0 })).toEqual({ format: 1, value, ttlMs: 0 });
+    });
+
+    test("asHeldWithoutMetadata keeps the entry's version", () => {
+      expect(asHeldWithoutMetadata(entry({ tags }))).toMatchObject({
+        version: 9,
+        format: 2,
+        value,
+        expiresAt: 50,
+      });
+      expect(asHeldWithoutMetadata(entry({ isNegative: true }))).toMatchObject({
+        version: 9,
+        value: undefined,
+      });
+    });
+  });
+});

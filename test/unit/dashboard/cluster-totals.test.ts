@@ -1,0 +1,71 @@
+import { describe, expect, test } from "vitest";
+import { SLOT_COUNT } from "../../../src/base/ids.ts";
+import type { MemberStatus } from "../../../src/core/status.ts";
+import { estimateKeys, estimatePrefixes, replicationOf } from "../../../src/dashboard/cluster-totals.ts";
+import { type NodeReport, parseReport } from "../../../src/dashboard/node-and-cluster-reports.ts";
+
+function fourMembers(replicas: number): MemberStatus[] {
+  const slots = { slotsOwned: SLOT_COUNT / 4, slotsReplicated: (replicas * SLOT_COUNT) / 4 };
+  return ["n1", "n2", "n3", "n4"].map((id) => ({ id, ringState: "active", ...slots }) as MemberStatus);
+}
+
+/** Builds reports for the nodes n1, n2 and so on, with the given entry counts. */
+function reports(...entries: number[]): NodeReport[] {
+  return entries.map((keys, index) => parseReport(JSON.stringify({ id: `n${index + 1}`, keys }))!);
+}
+
+describe("estimateKeys", () => {
+  test.each([
+    ["counts a key once, not once for each copy", 3, [750, 750, 750, 750], 1_000],
+    ["does not fall when a node is silent whose keys have other copies", 3, [750, 750, 750], 1_000],
+    ["falls when the only copies are lost", 1, [250, 250], 500],
+    ["says nothing when no node has answered", 3, [], undefined],
+  ])("%s", (_, replicas, entries, keys) => {
+    expect(estimateKeys({ members: fourMembers(replicas), nodes: reports(...entries) })).toBe(keys);
+  });
+
+  test("leaves out a node that is still copying its slots", () => {
+    const members = fourMembers(3).map((each) =>
+      each.id === "n1" ? { ...each, ringState: "warming" as const } : each,
+    );
+
+    expect(estimateKeys({ members, nodes: reports(0, 750, 750, 750) })).toBe(1_000);
+  });
+});
+
+describe("replicationOf", () => {
+  test.each([
+    [{}, 3, "3 copies of every key"],
+    [{ n1: 1 }, 2, "2 of 3 copies or more of every key"],
+    [{ n1: SLOT_COUNT / 2, n2: SLOT_COUNT / 2 }, 2, "2 of 3 copies of every key"],
+    [{ n1: SLOT_COUNT }, 0, "No copy of some keys is usable"],
+  ])("says how many copies are left when %j slots lack one", (lacking, copiesMin, text) => {
+    expect(
+      replicationOf({ members: fourMembers(3), replicas: 3, lacking, copiesMin }).caption.join(" "),
+    ).toBe(text);
+  });
+
+  test("promises no copy while the node has no ring, as during a recovery", () => {
+    expect(replicationOf({ members: [], replicas: 3, lacking: {}, copiesMin: 0 }).slotsComplete).toBe(0);
+  });
+});
+
+test("estimateKeys does not count the copies that a ring change moves", () => {
+  const nodes = reports(900, 900, 900, 900).map((node) => ({ ...node, keysInTransit: 150 }));
+
+  expect(estimateKeys({ members: fourMembers(3), nodes })).toBe(1_000);
+});
+
+test.each([
+  [3, 1_200],
+  [1, 900],
+])("estimatePrefixes with %i replicas finds %i of 1,200 keys when a node is silent", (replicas, keys) => {
+  const nodes = reports(0, 0, 0).map((node) => ({
+    ...node,
+    prefixes: [{ prefix: "a:", keys: 300, bytes: 300 }],
+  }));
+
+  expect(estimatePrefixes({ members: fourMembers(replicas), nodes })).toEqual([
+    { prefix: "a:", keys, bytes: keys },
+  ]);
+});

@@ -1,0 +1,242 @@
+// Checks that every limit in the manual matches the code. Constants that are not exported are read from the
+// source text. They are found by name within a folder, so they can move between files.
+
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { RETRIES } from "../../../src/client/flow-control/retry-budget.ts";
+import { CLIENT_TIMING } from "../../../src/client/requests/timeouts-and-limits.ts";
+import { REPLICATION_DEFAULTS } from "../../../src/core/options.ts";
+import { ADMITTED_SHARES } from "../../../src/core/store/unevictable-budget.ts";
+import { SLICE_MS } from "../../../src/disk/snapshot-writer.ts";
+import { CHANNEL_LIMITS } from "../../../src/server/links/peer-send-queue.ts";
+import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../../src/wire/limits.ts";
+import { ROOT } from "../../support/ensure-built.ts";
+import { allRows, readPage } from "../../support/pages.ts";
+
+const links = resolveLinkLimits();
+
+/**
+ * The expected figures for each row of the limits table, keyed by its first cell. A figure is a number, or a
+ * constant given as `folder NAME`. A file name follows if the folder has several constants of that name.
+ */
+const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
+  "key size": ["wire KEY_BYTES_MAX"],
+  "value size": ["server VALUE_BYTES_DEFAULT", "server VALUE_BYTES_MAX"],
+  "nesting depth of a value": ["client VALUE_DEPTH_MAX"],
+  "objects and arrays in a value": ["client VALUE_CONTAINERS_MAX"],
+  "tags per value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
+  "duration of a `getOrSet` load": ["core/coordinator LOAD_MS_MAX"],
+  "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
+  "members of a [hash, set or sorted set](sdk.md#collections)": ["core/collections COLLECTION_MEMBERS_MAX"],
+  "size of a hash, set or sorted set": ["server VALUE_BYTES_DEFAULT"],
+  // This limit follows from the size of a hash slot's index, and has no constant.
+  "keys with the same hash tag (`{tag}`)": [],
+  "entries and their metadata": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
+  "pinned entries and locks": [],
+  "those, with the old and new values of running transactions, and 130 bytes for each of the last two minutes":
+    Object.values(ADMITTED_SHARES).map((share) => share * 100),
+  "log of evictions and dropped tombstones to report to other replicas": ["core/eviction PURGES_MAX"],
+  "possibly stale keys queued for repair": ["core/eviction SUSPECTS_MAX"],
+  tombstones: ["core/store tombstoneTtlMs"],
+  "dashboard history per node": ["dashboard SAMPLES_MAX", "dashboard SAMPLE_MS", "dashboard JOURNAL_MAX"],
+  "dashboard searches by prefix": ["server FOUND_KEYS_MAX", "server SEARCH_MS_MAX", "server SEARCHES_MAX"],
+  "hints for one unreachable node (hinted handoff)": [
+    REPLICATION_DEFAULTS.hintsPerTargetMax,
+    REPLICATION_DEFAULTS.hintBytesPerTargetMax,
+    REPLICATION_DEFAULTS.hintWindowMs,
+  ],
+  "invalidated tags, and prefixes of cleared views": ["core/store RULES_MAX"],
+  "clients queued for [locks](locks.md)": ["core WAITERS_MAX lock-queues.ts"],
+  "keys being [loaded](loading.md) (stampede protection)": ["core/loading LOADS_MAX"],
+  "operations remembered to deduplicate retries": [REPLICATION_DEFAULTS.operationsMax],
+  "different [watches and subscriptions](sdk.md#watching-keys) of one client on one node": [
+    "core/feeds FEEDS_MAX",
+  ],
+  "unread items of one stream, in the client and on each node": [
+    "core/feeds FEED_BYTES_MAX",
+    "client/events BUFFERED_BYTES_MAX",
+  ],
+  "unread items of all streams on a node": ["core/feeds ALL_FEEDS_BYTES_MAX"],
+  "size of a message from `publish`": [],
+  "messages remembered to deduplicate retries of `publish`": ["core/feeds RECENT_MAX"],
+  "snapshots per data folder": ["disk SNAPSHOTS_KEPT"],
+  "memory for writing a snapshot": ["disk BUFFER_BYTES"],
+  "time for which writing a snapshot blocks requests": [SLICE_MS, "disk SLEEP_MS"],
+  "wait for former members after a full cluster restart": ["core FORMER_MS_MAX"],
+  "calls in flight": [CLIENT_TIMING.pendingMax],
+  "transfer of a written value between nodes": ["core requestMsMax", "core/shared PROMISE_MS"],
+  "persistent connections to nodes": [CLIENT_TIMING.standingLinksMax],
+  "calls in flight per connection (adaptive window)": ["client SIZE_MIN", "client WINDOW_MAX"],
+  "calls queued per connection (load shedding)": ["client QUEUED_MAX", "client QUEUE_MS_MAX"],
+  "keys that `keys()` remembers to deduplicate results from several replicas": [
+    "core SEEN_MAX scan-cursor.ts",
+  ],
+  "unanswered bytes per connection": [CLIENT_TIMING.linkBytesMax],
+  "retry budget": [RETRIES.perSecond],
+  "connection attempt by a client or node": [
+    "io CONNECT_MS_MAX",
+    CLIENT_TIMING.dialMsMax,
+    CLIENT_TIMING.redialMsMin,
+    CLIENT_TIMING.redialMsMax,
+  ],
+  "requests in flight": [REPLICATION_DEFAULTS.pendingMax, "server CONNECTION_PENDING_MAX"],
+  "queueing delay of a request": ["core TARGET_MS", "core STANDING_MS"],
+  "message size": [links.frameBytesMax.client, "wire FRAME_ITEMS_MAX", "wire FRAME_DEPTH_MAX"],
+  "WebSocket fragments per message": ["io maxFragments"],
+  "partially received client messages, across all connections": [links.unfinishedBytesMax],
+  "responses larger than 64 KiB": ["io TURN_BYTES"],
+  "unread responses of one client": [links.outputBytesMax.client - VALUE_BYTES_MAX_DEFAULT],
+  "unread responses of all clients": [links.unreadBytesMax],
+  "time for which a client with pending requests may read nothing": [links.readerStallMs],
+  // This limit is an option, whose default is checked in tables.test.ts.
+  "connections per node, including Redis clients": [],
+  "unauthenticated connections": ["server UNAUTHENTICATED_PER_ADDRESS_MAX", links.handshakesMax],
+  "time to authenticate": ["server UNAUTHENTICATED_MS_MAX", links.handshakeMs],
+  "input before authentication": ["wire HANDSHAKE_BYTES_MAX", "server HEADER_BYTES_MAX", "io HEADERS_MAX"],
+  "HTTP requests per connection": ["server REQUEST_MS_MAX", "server IDLE_MS_MAX"],
+  "failed authentication attempts per address": ["server FAILURES_MAX", "server FAILURES_PER_SECOND"],
+  "addresses tracked for failed authentication": ["server ADDRESSES_MAX"],
+  "users in a users file": [
+    "server USERS_MAX",
+    "io USER_KEYS_MAX",
+    "base PREFIXES_MAX",
+    "base PREFIX_BYTES_MAX",
+  ],
+  "cluster secrets accepted at the same time": ["core FINGERPRINTS_MAX"],
+  "output that a peer has not read": [links.outputBytesMax.peer, links.outputBytesMax.gossip],
+  "messages queued while connecting to a peer": [
+    CHANNEL_LIMITS.messagesMax,
+    CHANNEL_LIMITS.bytesMax,
+    CHANNEL_LIMITS.ageMsMax,
+  ],
+  "addresses in `--join` or in a client's URL": ["base SEEDS_MAX"],
+  "members in the ring": ["core/ring RING_MEMBERS_MAX"],
+  "newly discovered members": ["core/membership NEW_MEMBERS_MAX", "core/membership NEW_MEMBERS_WINDOW_MS"],
+  "evictions of dead nodes": ["core/membership RATE_WINDOW_MS"],
+  "remembered names of nodes that left or were evicted": ["core/membership DEPARTED_MAX"],
+  "forged messages from a member, such as a version a year in the future": ["core/node OFFENCES_MAX"],
+  "clock skew between a node and the cluster": [REPLICATION_DEFAULTS.clockSkewMsMax],
+  "size of a Redis key": ["io LONG_KEY_BYTES_MAX"],
+  databases: ["base DATABASE_COUNT"],
+  "`redis.log`": [
+    "redis LOGGED_MAX",
+    "redis LOGGED_BYTES_MAX",
+    "redis LINES_MAX",
+    "redis PERIOD_MS script-log.ts",
+  ],
+  "request size": ["redis ARGUMENTS_MAX"],
+  "requests in flight per connection": ["redis RUNNING_MAX"],
+  "keys in flight across all clients of a node": ["redis IN_FLIGHT_HIGH", "redis IN_FLIGHT_MAX"],
+  "requested values not yet delivered, per connection": ["redis BYTES_MAX", "redis COUNT_FIRST"],
+  "time to read a union or intersection of over 1 MiB": ["redis DRAIN_MS_MAX"],
+  "unread replies of one client": [
+    "redis OUTPUT_BYTES_HIGH",
+    "redis CONNECTION_BYTES_MAX",
+    "redis TOTAL_BYTES_MAX",
+  ],
+  "reply size": ["redis REPLY_BYTES_MAX", "redis ELEMENT_BYTES", "redis KEYS_MAX"],
+  "members of all collections that one command reads, as in `ZUNION`": [
+    "redis/collections OPENED_MEMBERS_MAX",
+    "redis/collections OPENED_BYTES_MAX",
+  ],
+  "members requested with a negative count from `HRANDFIELD`, `SRANDMEMBER` or `ZRANDMEMBER`": [
+    "redis/collections REPEATED_MAX",
+  ],
+  "transaction size": ["redis QUEUE_MAX", "redis QUEUE_BYTES_MAX", "redis WATCHED_MAX"],
+  "script execution": [
+    "redis SCRIPT_MS_MAX",
+    "redis EXTRA_MS_MAX",
+    "redis SCRIPT_KEYS_MAX",
+    "redis WAIT_MS_MAX",
+    "redis SCRIPT_STEPS_MAX",
+    "redis SCRIPT_BYTES_MAX",
+  ],
+  "total size of a script's values": ["redis ENTRIES_BYTES_MAX"],
+  "undeclared keys in a script": ["redis DISCOVERIES_MAX"],
+  "cached scripts per node": ["redis SOURCES_MAX", "redis SOURCES_BYTES_MAX"],
+  "subscriptions per connection": ["redis SUBSCRIPTIONS_MAX"],
+  "`CLIENT TRACKING` prefixes per connection": ["redis PREFIXES_MAX"],
+  "size of a pattern, channel name or `CLIENT TRACKING` prefix": [
+    "redis PATTERN_BYTES_MAX",
+    "redis PATTERNS_BYTES_MAX",
+  ],
+  "reads tracked per node for `CLIENT TRACKING`": ["redis READS_MAX"],
+  "`LCS` input": ["redis CELLS_MAX"],
+};
+
+/** Returns the value of a constant in a folder's sources. @throws if it is missing or has several values */
+function numberIn(source: string): number {
+  const [folder = "", name = "", suffix = ".ts"] = source.split(" ");
+  const files = readdirSync(join(ROOT, "src", folder), { recursive: true, encoding: "utf8" });
+  const pattern = new RegExp(`\\b${name}(?:: \\w+)?\\s*[:=]\\s*([\\d_][\\d_ *]*)(?=[,;}\\n])`, "g");
+  const values = files
+    .filter((file) => file.endsWith(suffix))
+    .flatMap((file) => [...readFileSync(join(ROOT, "src", folder, file), "utf8").matchAll(pattern)])
+    .map(([, expression]) => evaluate(expression!));
+  const [value, ...others] = new Set(values);
+  if (value === undefined || others.length > 0) {
+    throw new Error(
+      `src/${folder} has ${values.length} values of ${name}: say here where the limit stands now`,
+    );
+  }
+  return value;
+}
+
+/** Evaluates a constant's expression, which is a product of numbers and powers. */
+function evaluate(expression: string): number {
+  return expression
+    .replaceAll("_", "")
+    .split(/(?<!\*)\*(?!\*)/)
+    .map((factor) => factor.split("**").map(Number))
+    .reduce((product, [base = Number.NaN, exponent = 1]) => product * base ** exponent, 1);
+}
+
+/** Returns the ways in which the manual may write a value. */
+function textsOf(value: number): readonly string[] {
+  const count = value.toLocaleString("en");
+  const units: readonly (readonly [number, string])[] = [
+    ...([
+      [1024, "KiB"],
+      [1024 ** 2, "MiB"],
+      [1024 ** 3, "GiB"],
+    ] as const),
+    ...([
+      [1, "ms"],
+      [1000, "s"],
+      [60_000, "minutes"],
+    ] as const),
+  ];
+  return [count, ...units.map(([unit, name]) => `${(value / unit).toLocaleString("en")} ${name}`)];
+}
+
+function isWritten(text: string, value: number): boolean {
+  return textsOf(value).some((written) => new RegExp(`(?<![\\d,.])${written}(?![\\d,.]*\\d)`).test(text));
+}
+
+describe("The tables of limits", () => {
+  const rows = allRows(readPage("docs/reference.md")).filter((row) => row.what !== undefined);
+
+  test("have exactly one row for each limit in SOURCES", () => {
+    const named = rows.map((row) => row.what!);
+
+    expect(named).toEqual([...new Set(named)]);
+    expect([...named].sort()).toEqual(Object.keys(SOURCES).sort());
+  });
+
+  test.each(rows.map((row) => [row.what!, row] as const))("give the code's figures for %s", (what, row) => {
+    const text = `${row.what} ${row.limit} ${row["at the limit"]}`;
+    for (const source of SOURCES[what] ?? []) {
+      const value = typeof source === "number" ? source : numberIn(source);
+      expect({ source, value, isSaid: isWritten(text, value) }).toEqual({ source, value, isSaid: true });
+    }
+  });
+
+  test("are not matched by a figure that only contains the expected digits", () => {
+    expect(isWritten("8 MiB (option)", 8 * 1024 * 1024)).toBe(true);
+    expect(isWritten("18 MiB", 8 * 1024 * 1024)).toBe(false);
+    expect(isWritten("1,024 bytes", 24)).toBe(false);
+    expect(isWritten("10,000", 10)).toBe(false);
+    expect(evaluate("32 * 1024 ** 3")).toBe(32 * 1024 ** 3);
+  });
+});

@@ -1,0 +1,62 @@
+// Tests which processes count as the same application, and therefore share a local cache.
+// @module-tag posix
+
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { applicationOf } from "../../../src/hosting/channel/application-identity.ts";
+
+let root: string;
+
+beforeAll(() => {
+  root = realpathSync(mkdtempSync(join(tmpdir(), "ringhold-identity-")));
+  const files = ["shop/package.json", "shop/src/main.js", "blog/package.json", "loose/job.js", "bin/bash"];
+  for (const file of [
+    ...files,
+    "node_modules/other/package.json",
+    "node_modules/tool/package.json",
+    "node_modules/tool/ProcessContainer.js",
+  ]) {
+    mkdirSync(dirname(join(root, file)), { recursive: true });
+    writeFileSync(join(root, file), "");
+  }
+  symlinkSync(join(root, "shop"), join(root, "current"));
+  symlinkSync(join(root, "node_modules/tool/package.json"), join(root, "bin/tool"));
+});
+afterAll(() => rmSync(root, { recursive: true }));
+
+describe("applicationOf", () => {
+  test.each([
+    ["a script", "shop/src/main.js", undefined, "shop"],
+    ["a script without its extension", "shop/src/main", undefined, "shop"],
+    ["a folder", "shop", undefined, "shop"],
+    ["a script behind a link", "current/src/main.js", undefined, "shop"],
+    ["a script without a package", "loose/job.js", undefined, "loose"],
+    ["a tool", "bin/tool", undefined, "blog"],
+    ["no script", undefined, undefined, "blog"],
+    ["PM2's wrapper", "node_modules/tool/ProcessContainer.js", "shop/src/main.js", "shop"],
+    ["a shell command under PM2", "shop/src/main.js", "bin/bash", "shop"],
+  ])("finds the folder for %s, when the working directory is blog", (_case, script, pm2Script, expected) => {
+    const argv = script === undefined ? ["node"] : ["node", join(root, script)];
+    const env = { pm_exec_path: pm2Script && join(root, pm2Script) };
+
+    expect(applicationOf({ argv, env, cwd: () => join(root, "blog") }, undefined)).toBe(join(root, expected));
+  });
+
+  test("keeps installed programs apart when the working directory has no package", () => {
+    const nameOf = (script: string) =>
+      applicationOf({ argv: ["node", join(root, script)], env: {}, cwd: () => "/" }, undefined);
+
+    expect(nameOf("node_modules/tool/cli.js")).toBe(nameOf("node_modules/tool/job.js"));
+    expect(nameOf("node_modules/tool/cli.js")).not.toBe(nameOf("node_modules/other/cli.js"));
+  });
+
+  test("prefers the cluster name, and keeps tests apart", () => {
+    const facts = { argv: ["node"], cwd: () => root };
+
+    expect(applicationOf({ ...facts, env: {} }, "shop")).toBe("shop");
+    expect(applicationOf({ ...facts, env: { NODE_ENV: "test" } }, "shop")).toBe("shop (test)");
+    expect(applicationOf({ ...facts, env: { NODE_TEST_CONTEXT: "child" } }, "shop")).toBe("shop (test)");
+  });
+});

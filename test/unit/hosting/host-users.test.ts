@@ -1,0 +1,73 @@
+// Tests what a host's users do for its node.
+
+import { expect, test } from "vitest";
+import { waitWhileCopying } from "../../../src/hosting/backends/embedded-backend.ts";
+import type { HostChannel } from "../../../src/hosting/channel/host-channel.ts";
+import type { HostMessage } from "../../../src/hosting/channel/host-messages.ts";
+import { HostUsers } from "../../../src/hosting/host/host-users.ts";
+
+/** Adds a user, and returns the list of messages that it gets, except the counts of users. */
+function addUser(users: HostUsers, environment?: string): HostMessage[] {
+  const sent: HostMessage[] = [];
+  const send = (message: HostMessage) => message.kind === "users" || sent.push(message);
+  const channel = { socket: { writableLength: 0 }, send } as unknown as HostChannel;
+  users.add({
+    channel,
+    environment,
+    pid: 1,
+    configuration: {},
+    logLevel: undefined,
+    isLegacy: false,
+  });
+  return sent;
+}
+
+test("A node's warning reaches one user once, even if none was attached at first", () => {
+  const users = new HostUsers(false);
+  const fail = () => users.loggerOf("a").error({ err: new Error("disk full") }, "snapshot failed");
+
+  fail();
+  const sent = [addUser(users), addUser(users)];
+  fail();
+
+  expect(sent).toEqual([
+    [{ kind: "warning", text: expect.stringMatching(/snapshot failed.*disk full/) }],
+    [],
+  ]);
+});
+
+test("HostUsers.add warns a user whose NODE_ENV differs from an earlier one", () => {
+  const users = new HostUsers(true);
+
+  const sent = [undefined, "production", "production", undefined, "staging"].map((each) =>
+    addUser(users, each),
+  );
+
+  expect(sent.map(({ length }) => length)).toEqual([0, 0, 0, 0, 1]);
+});
+
+test("HostUsers.lookUp asks the application each time, and passes on its failure", async () => {
+  const users = new HostUsers(false);
+  const sent = addUser(users);
+
+  const first = users.lookUp("cache.test");
+  users.found(0, ["10.0.0.1"]);
+  expect(await first).toEqual(["10.0.0.1"]);
+  const second = users.lookUp("cache.test");
+  users.found(1, { code: "ERR_UNREACHABLE", message: "no address", details: {} });
+
+  await expect(second).rejects.toThrow("no address");
+  expect(sent).toEqual([0, 1].map((id) => ({ kind: "lookUp", id, host: "cache.test" })));
+});
+
+test.each([
+  [[0], 0],
+  [[1, 2, 2], 2],
+  [[1, 2, 3, 4, 5], 3],
+])("waitWhileCopying with progress %j and a limit of 3 waits %i times", async (progress, expected) => {
+  let waits = 0;
+
+  await waitWhileCopying(3, { copiedBytes: () => progress[waits]!, untilReady: async () => waits++ });
+
+  expect(waits).toBe(expected);
+});

@@ -1,0 +1,31 @@
+import { expect, test } from "vitest";
+import { type FeedItem, GAP } from "../../../src/core/messages/subscriptions.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
+import { storedKeyOf } from "../../../src/io/long-redis-keys.ts";
+import { notificationOf } from "../../../src/redis/key-change-to-notification.ts";
+import { NotificationFlags } from "../../../src/redis/notification-channels.ts";
+
+const LONG = "x".repeat(2_000);
+const DELETE: FeedItem = { ...GAP, type: "delete", key: storedKeyOf(LONG) };
+
+function carrying(key: string): FeedItem {
+  const metadata = { staleMs: 0, loadMs: 0, tags: [], longKey: Buffer.from(key) };
+  return { ...DELETE, payload: withMetadata(GAP.payload, GAP.format, metadata) };
+}
+
+test("notificationOf reports a gap unless the item of a long key carries that key", () => {
+  const flags = new NotificationFlags();
+
+  expect([carrying(LONG), carrying(`${LONG}y`), DELETE].map((item) => notificationOf(item, flags))).toEqual([
+    { database: 0, key: LONG, event: "del" },
+    "gap",
+    "gap",
+  ]);
+});
+
+test("notificationOf reports no gap for a long key whose event is disabled", () => {
+  const flags = new NotificationFlags();
+  flags.set("Ex");
+
+  expect(notificationOf(DELETE, flags)).toBeUndefined();
+});
