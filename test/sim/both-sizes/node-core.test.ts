@@ -250,7 +250,7 @@ describe("NodeCore", () => {
     expect(slotsReceived).toBeLessThan(slotsTotal);
   });
 
-  test("status stops calling a join blocked once the node copies slots to replace the dead member", () => {
+  test("status reports a join as unblocked once the node starts copying to replace a dead member", () => {
     const cluster = started(NAMES.slice(0, 3));
     const status = () => cluster.nodes.get("n4")!.core.status(cluster.now);
     cluster.kill("n3");

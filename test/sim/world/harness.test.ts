@@ -125,7 +125,7 @@ describe("Connections", () => {
     expect(Math.min(...core("b").received)).toBeGreaterThan(sent);
   });
 
-  test("close on redial and come back", () => {
+  test("close and reconnect after a redial", () => {
     const { world, core } = pair();
     world.run(1000);
     core("b").toDo.push({ kind: "redial", member: world.node("a").id, path: "peer" });

@@ -80,7 +80,7 @@ describe("assert", () => {
 });
 
 describe("assertNever", () => {
-  test("throws and shows the value it was not meant to see", () => {
+  test("throws with the unexpected value in its message", () => {
     expect(() => assertNever({ kind: "surprise" } as never)).toThrow('{"kind":"surprise"}');
   });
 });

@@ -49,7 +49,7 @@ test("HSETEX keeps each field's expiry when a hash arrives as Valkey 9 writes it
 });
 
 test.runIf(HAS_REDIS).each(["no", "yes"])(
-  "the recipe carries over all that fits, with appendonly %s",
+  "The manual's migration script copies all supported entries, with appendonly %s",
   async (appendonly) => {
     const folder = mkdtempSync(join(tmpdir(), "ringhold-redis-"));
     const [port] = await findFreePorts(1);

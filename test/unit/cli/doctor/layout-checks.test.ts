@@ -55,7 +55,7 @@ describe("checkLayout", () => {
     );
   });
 
-  test("asks only for memory when every member holds every key", () => {
+  test("suggests memory, not weights, when every member holds every key", () => {
     const members = zonedMembers("abc", (index) => (index === 0 ? { memoryBytes: 8 * MIB } : {}));
 
     expect(check(members)).toMatchObject([{ cure: "give n0 more --memory" }]);
