@@ -14,7 +14,7 @@ const BUFFER_BYTES = 1024 * 1024;
 /** A buffer is written to the file at this size. That leaves 256 KiB, so the last frame usually fits too. */
 const FLUSH_BYTES = BUFFER_BYTES - 256 * 1024;
 /** How long the snapshot writer runs before it yields to the event loop. A large value can take longer. */
-export const SLICE_MS = 0.2;
+const SLICE_MS = 0.2;
 /** The snapshot writer's sleep between bursts of work while the node serves clients. */
 const SLEEP_MS = 10;
 /** The time in which a snapshot should finish. The writer shortens its sleeps when it falls behind. */

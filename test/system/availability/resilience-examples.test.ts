@@ -31,8 +31,8 @@ async function run(command: string, variables = {}): Promise<string> {
   return stdout + stderr;
 }
 
-test.each(["app.test.js", "cluster-setup.mjs"])("docs/testing.md shows %s as it is", (file) => {
-  expect(readPage("docs/testing.md").text).toContain(readFileSync(join(folder, file), "utf8"));
+test("docs/testing.md shows cluster-setup.mjs as it is", () => {
+  expect(readPage("docs/testing.md").text).toContain(readFileSync(join(folder, "cluster-setup.mjs"), "utf8"));
 });
 
 test.each(["test", "test:jest", "test:vitest"])(

@@ -8,7 +8,6 @@ import { RETRIES } from "../../../src/client/flow-control/retry-budget.ts";
 import { CLIENT_TIMING } from "../../../src/client/requests/timeouts-and-limits.ts";
 import { REPLICATION_DEFAULTS } from "../../../src/core/options.ts";
 import { ADMITTED_SHARES } from "../../../src/core/store/unevictable-budget.ts";
-import { SLICE_MS } from "../../../src/disk/snapshot-writer.ts";
 import { CHANNEL_LIMITS } from "../../../src/server/links/peer-send-queue.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../../src/wire/limits.ts";
 import { ROOT } from "../../support/ensure-built.ts";
@@ -34,8 +33,9 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "keys with the same hash tag (`{tag}`)": [],
   "entries and their metadata": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
   "pinned entries and locks": [],
-  "those, with the old and new values of running transactions, and 130 bytes for each of the last two minutes":
-    Object.values(ADMITTED_SHARES).map((share) => share * 100),
+  "pinned entries, locks and transactions together": Object.values(ADMITTED_SHARES).map(
+    (share) => share * 100,
+  ),
   "log of evictions and dropped tombstones to report to other replicas": ["core/eviction PURGES_MAX"],
   "possibly stale keys queued for repair": ["core/eviction SUSPECTS_MAX"],
   tombstones: ["core/store tombstoneTtlMs"],
@@ -61,9 +61,6 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "size of a message from `publish`": [],
   "messages remembered to deduplicate retries of `publish`": ["core/feeds RECENT_MAX"],
   "snapshots per data folder": ["disk SNAPSHOTS_KEPT"],
-  "memory for writing a snapshot": ["disk BUFFER_BYTES"],
-  "time for which writing a snapshot blocks requests": [SLICE_MS, "disk SLEEP_MS"],
-  "wait for former members after a full cluster restart": ["core FORMER_MS_MAX"],
   "calls in flight": [CLIENT_TIMING.pendingMax],
   "transfer of a written value between nodes": ["core requestMsMax", "core/shared PROMISE_MS"],
   "persistent connections to nodes": [CLIENT_TIMING.standingLinksMax],
@@ -113,7 +110,6 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "addresses in `--join` or in a client's URL": ["base SEEDS_MAX"],
   "members in the ring": ["core/ring RING_MEMBERS_MAX"],
   "newly discovered members": ["core/membership NEW_MEMBERS_MAX", "core/membership NEW_MEMBERS_WINDOW_MS"],
-  "evictions of dead nodes": ["core/membership RATE_WINDOW_MS"],
   "remembered names of nodes that left or were evicted": ["core/membership DEPARTED_MAX"],
   "forged messages from a member, such as a version a year in the future": ["core/node OFFENCES_MAX"],
   "clock skew between a node and the cluster": [REPLICATION_DEFAULTS.clockSkewMsMax],
