@@ -6,15 +6,13 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { packageFolder } from "../src/local/package-folder.ts";
 
-const GROUPS = ["micro", "cluster", "compare", "abuse", "."] as const;
+const GROUPS = ["micro", "cluster", "compare", "."] as const;
 /** Subcommands of `ringhold bench`, with what they measure. */
 const SHIPPED: Readonly<Record<string, string>> = {
   load: "One type of call or a mix on one cluster, in a closed or open loop",
   failover: "The effect on calls when a node is killed",
   rebalance: "The effect on calls when nodes are added and removed",
 };
-/** Released names, with the benchmark that answers the same question and takes the same arguments. */
-const ALIASES: ReadonlyMap<string, string> = new Map([["snapshot-file", "snapshot"]]);
 const DEFAULTS = ["ring", "store", "codec"] as const;
 
 interface Benchmark {
@@ -57,7 +55,7 @@ function run(program: string, args: readonly string[]): void {
 
 const [name, ...args] = process.argv.slice(2);
 const benchmarks = listBenchmarks();
-const names: readonly string[] = name === undefined ? DEFAULTS : [ALIASES.get(name) ?? name];
+const names: readonly string[] = name === undefined ? DEFAULTS : [name];
 const chosen = benchmarks.filter((benchmark) => names.includes(benchmark.name));
 if (chosen.length === 0) {
   if (name !== "list") process.stderr.write(`There is no benchmark ${name}. These exist:\n`);

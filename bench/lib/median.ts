@@ -4,14 +4,3 @@
 export function median(numbers: readonly number[]): number {
   return [...numbers].sort((a, b) => a - b)[numbers.length >> 1] ?? 0;
 }
-
-/** Runs `call` sequentially, `calls` times, and returns its median duration in milliseconds. */
-export async function timeLone(calls: number, call: () => Promise<unknown>): Promise<number> {
-  const times: number[] = [];
-  for (let count = 0; count < calls; count++) {
-    const startMs = performance.now();
-    await call();
-    times.push(performance.now() - startMs);
-  }
-  return median(times);
-}

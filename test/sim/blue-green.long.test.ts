@@ -1,4 +1,4 @@
-// Copy speed and volume in a deploy, on virtual time. `npm run bench -- blue-green` uses real processes.
+// Copy speed and volume in a deploy, on virtual time.
 
 import { beforeAll, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hashing/hash.ts";

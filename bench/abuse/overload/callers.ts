@@ -1,9 +1,8 @@
-// A child process that generates load for the overload benchmark. The parent sends it one phase at a time:
+// A child process that generates load for the overload table. The parent sends it one phase at a time:
 // either a number of concurrent callers (closed loop) or a call rate (open loop). It reports the outcomes.
 //
-// In an open loop, calls start on schedule even if earlier ones are unanswered. A successful call is timed
-// from its scheduled start. A rejected call is timed from its actual start, so that this process's own lag
-// does not count as a slow rejection.
+// In an open loop, calls start on schedule even if earlier ones are unanswered. A call is timed from its
+// scheduled start.
 
 import { fork } from "node:child_process";
 import { once } from "node:events";
@@ -31,18 +30,11 @@ export interface Phase {
 export interface PhaseReport {
   readonly made: number;
   readonly succeeded: number;
+  /** The calls that failed with `ERR_OVERLOADED`. */
   readonly refused: number;
-  /** The number of calls that failed with an error other than `ERR_OVERLOADED`, by error code. */
-  readonly failed: Readonly<Record<string, number>>;
+  /** The median latency of the successful calls, and the time from the phase's start until the last. */
   readonly p50Ms: number;
-  readonly p99Ms: number;
-  readonly refusalP50Ms: number;
-  readonly refusalP99Ms: number;
-  readonly refusalMaxMs: number;
-  /** The number of `ERR_OVERLOADED` rejections that took longer than 50 ms. */
-  readonly refusedLate: number;
-  /** For each 250 ms interval: the number of calls that succeeded in it, and their p99 latency. */
-  readonly quarters: readonly { readonly succeeded: number; readonly p99Ms: number }[];
+  readonly lastSuccessMs: number;
 }
 
 interface Cache {
@@ -52,23 +44,16 @@ interface Cache {
 
 const KEYS = 20_000;
 const VALUE = "abcdefghij".repeat(10);
-const LATE_MS = 50;
-const QUARTER_MS = 250;
 const BURST = 64;
 
 /** A handle on a child process that generates load. */
 export interface Callers {
-  readonly pid: number;
   run(phase: Phase): Promise<PhaseReport>;
-  stop(): void;
 }
 
 /** Starts a load-generating process. With `areApart`, it runs on the cores that the nodes do not use. */
 export async function startCallers(url: string, areApart: boolean): Promise<Callers> {
-  const file = fileURLToPath(import.meta.url);
-  const child = fork(file, [url, areApart ? "apart" : "shared"], {
-    execArgv: file.endsWith(".ts") ? ["--import", "tsx"] : [],
-  });
+  const child = fork(fileURLToPath(import.meta.url), [url, areApart ? "apart" : "shared"]);
   const exited = once(child, "exit").then(
     ([code]) => new Error(`A process of callers ended with ${code}`),
     (error: unknown) => error,
@@ -80,13 +65,11 @@ export async function startCallers(url: string, areApart: boolean): Promise<Call
     });
   await next();
   return {
-    pid: child.pid!, // the process has started
     run: async (phase) => {
       const report = next();
       if (child.connected) child.send(phase);
       return (await report) as PhaseReport;
     },
-    stop: () => void child.kill(),
   };
 }
 
@@ -95,14 +78,12 @@ class Run {
   readonly #phase: Phase;
   readonly #startMs = performance.now();
   readonly #times = new Histogram();
-  readonly #refusals = new Histogram();
-  readonly #quarters: Histogram[] = [];
-  readonly #failed: Record<string, number> = {};
   readonly #keys = Array.from({ length: KEYS }, (_, index) => `key:${index}`);
   #random = 0x9e3779b9;
   #made = 0;
   #open = 0;
-  #refusedLate = 0;
+  #refused = 0;
+  #lastSuccessMs = 0;
 
   constructor(cache: Cache, phase: Phase) {
     this.#cache = cache;
@@ -116,18 +97,9 @@ class Run {
     return {
       made: this.#made,
       succeeded: this.#times.count,
-      refused: this.#refusals.count,
-      failed: this.#failed,
+      refused: this.#refused,
       p50Ms: this.#times.percentileMs(50),
-      p99Ms: this.#times.percentileMs(99),
-      refusalP50Ms: this.#refusals.percentileMs(50),
-      refusalP99Ms: this.#refusals.percentileMs(99),
-      refusalMaxMs: this.#refusals.maxMs,
-      refusedLate: this.#refusedLate,
-      quarters: this.#quarters.map((times) => ({
-        succeeded: times.count,
-        p99Ms: times.percentileMs(99),
-      })),
+      lastSuccessMs: this.#lastSuccessMs,
     };
   }
 
@@ -158,7 +130,6 @@ class Run {
 
   /** Makes one call. It avoids `async` to save CPU time, which would lower the measured throughput. */
   #call(dueMs: number): Promise<void> {
-    const calledMs = performance.now();
     this.#made++;
     this.#open++;
     const key = this.#keys[this.#next() % KEYS]!;
@@ -166,7 +137,7 @@ class Run {
     const call: Promise<unknown> = isSet ? this.#cache.set(key, VALUE) : this.#cache.get(key);
     return call.then(
       () => this.#succeeded(dueMs),
-      (error) => this.#note(error, performance.now() - calledMs),
+      (error) => this.#failed(error),
     );
   }
 
@@ -174,20 +145,12 @@ class Run {
     this.#open--;
     const nowMs = performance.now();
     this.#times.record(nowMs - dueMs);
-    const quarter = Math.floor((nowMs - this.#startMs) / QUARTER_MS);
-    while (this.#quarters.length <= quarter) this.#quarters.push(new Histogram());
-    this.#quarters[quarter]!.record(nowMs - dueMs);
+    this.#lastSuccessMs = nowMs - this.#startMs;
   }
 
-  #note(error: unknown, ms: number): void {
+  #failed(error: unknown): void {
     this.#open--;
-    const code = error instanceof CacheError ? error.code : String(error);
-    if (code !== "ERR_OVERLOADED") {
-      this.#failed[code] = (this.#failed[code] ?? 0) + 1;
-      return;
-    }
-    this.#refusals.record(ms);
-    if (ms > LATE_MS) this.#refusedLate++;
+    if (error instanceof CacheError && error.code === "ERR_OVERLOADED") this.#refused++;
   }
 
   /** Xorshift: cheap, and good enough to pick keys. */

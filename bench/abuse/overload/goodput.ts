@@ -28,10 +28,7 @@ export async function findCapacity(
 
 /** Returns the successful calls a second of a phase of `ms`, or until its last success if that is later. */
 export function goodputOf(reports: readonly PhaseReport[], ms: number): number {
-  const lastEndMs = Math.max(
-    ms,
-    most(reports, ({ quarters }) => quarters.length * 250),
-  );
+  const lastEndMs = Math.max(ms, ...reports.map(({ lastSuccessMs }) => lastSuccessMs));
   return (1_000 * sum(reports, ({ succeeded }) => succeeded)) / lastEndMs;
 }
 

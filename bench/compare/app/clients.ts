@@ -1,16 +1,14 @@
-// The clients of the `app` benchmark, each used as an application would: Ringhold stores objects, and the
-// Redis clients store their JSON.
+// The clients whose calls the report measures, each used as an application would: Ringhold stores objects,
+// and the Redis clients store their JSON.
 
 import { createRequire } from "node:module";
 import type { connect } from "../../../src/index.ts";
-import { connectSockets } from "./bare-sockets.ts";
 import { type Operation, valuesOf, type Workload } from "./workloads.ts";
 
 const require = createRequire(import.meta.url);
 const TTL_SECONDS = 600;
 const RINGHOLD_OPTIONS = {
   ringhold: {},
-  "ringhold+records": { records: true },
   "ringhold+async": { write: "async" },
   "ringhold+near": { near: true },
 } as const;
@@ -22,12 +20,9 @@ const CLIENT_SIDE_CACHE = {
 export type ClientName =
   | keyof typeof RINGHOLD_OPTIONS
   | "ioredis"
-  | "node-redis"
-  | "node-redis+near"
-  | "sockets";
+  | "node-redis+near";
 export interface Calls extends Readonly<Record<Operation, (key: string) => Promise<unknown>>> {
-  /** Bare sockets cannot be closed. */
-  readonly close?: (() => unknown) | undefined;
+  close(): unknown;
 }
 
 interface RedisClient {
@@ -53,7 +48,6 @@ export async function openClient(
   const url = `redis://${addresses[0]}`;
   switch (name) {
     case "ringhold":
-    case "ringhold+records":
     case "ringhold+async":
     case "ringhold+near":
       return openRinghold(addresses, value, name);
@@ -62,15 +56,11 @@ export async function openClient(
       const client = new Redis(url, { enableAutoPipelining: workload.callers > 1 });
       return redisCalls(client, (key) => client.set(key, text(), "EX", TTL_SECONDS));
     }
-    case "node-redis":
     case "node-redis+near": {
       const redis: { createClient(options: object): { connect(): Promise<RedisClient> } } = require("redis6");
-      const options = name === "node-redis" ? { url } : { url, ...CLIENT_SIDE_CACHE };
-      const client = await redis.createClient(options).connect();
+      const client = await redis.createClient({ url, ...CLIENT_SIDE_CACHE }).connect();
       return redisCalls(client, (key) => client.set(key, text(), { EX: TTL_SECONDS }));
     }
-    case "sockets":
-      return connectSockets(addresses);
   }
 }
 

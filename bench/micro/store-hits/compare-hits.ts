@@ -1,4 +1,8 @@
 // Replays generated traces on the store and on lru-cache, and counts their hits.
+//
+// The first third of a trace is warm-up, and every miss is followed by a set. lru-cache gets room for as many
+// entries as the store held on average. Ideally the store is ahead by the 5 to 11 percentage points that are
+// published for S3-FIFO, its eviction policy.
 
 import { LRUCache } from "lru-cache";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
@@ -9,14 +13,12 @@ import { loadHashes } from "../../../src/io/hashes.ts";
 
 /** The sizes of the store, as fractions of the keys that fit. */
 export const SHARES = [0.01, 0.1] as const;
-export const KEYS = 200_000;
-export const REQUESTS = 3_000_000;
+const KEYS = 200_000;
+const REQUESTS = 3_000_000;
 const COUNTED_FROM = REQUESTS / 3;
 const SHIFT_EVERY = 500_000;
 const SHIFT_BY = 20_000;
 const VALUE = new Uint8Array(100);
-/** The resident memory of one lru-cache entry, as measured by `bench/micro/store-memory.ts`. */
-const LRU_ENTRY_BYTES = 506;
 const STORE_ENTRY_BYTES = 172;
 
 const hashes = await loadHashes();
@@ -26,20 +28,11 @@ interface Trace {
   make(prng: Prng): () => number;
 }
 
-/** The store's size and hit ratio, and the hit ratios of lru-cache with as many entries and as many bytes. */
-type Hits = Readonly<Record<"bytesMax" | "entries" | "ratio" | "lru" | "lruSameBytes", number>>;
+/** The store's size and hit ratio, and the hit ratio of lru-cache with as many entries. */
+type Hits = Readonly<Record<"entries" | "ratio" | "lru", number>>;
 
 export const TRACES: readonly Trace[] = [
   { name: "zipf 0.8", make: (prng) => zipf({ keys: KEYS, exponent: 0.8 }, prng) },
-  { name: "zipf 1.0", make: (prng) => zipf({ keys: KEYS, exponent: 1 }, prng) },
-  {
-    name: "zipf 1.0, 10 % one-hit scan",
-    make(prng) {
-      const next = zipf({ keys: KEYS, exponent: 1 }, prng);
-      let fresh = KEYS;
-      return () => (prng.below(10) === 0 ? fresh++ : next());
-    },
-  },
   {
     name: "zipf 1.0, popularity shifts",
     make(prng) {
@@ -57,9 +50,7 @@ export function compareHits(
 ): Hits {
   const bytesMax = Math.round(KEYS * share * STORE_ENTRY_BYTES * 1.12);
   const { ratio, entries } = ofStore(make(new Prng(seed)), bytesMax);
-  const lru = ofLru(make(new Prng(seed)), entries);
-  const lruSameBytes = ofLru(make(new Prng(seed)), Math.floor(bytesMax / LRU_ENTRY_BYTES));
-  return { bytesMax, entries, ratio, lru, lruSameBytes };
+  return { entries, ratio, lru: ofLru(make(new Prng(seed)), entries) };
 }
 
 const keys: string[] = [];

@@ -58,7 +58,7 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
     const loops = { Ringhold: await warmUp("Ringhold"), Valkey: await warmUp("Valkey") };
     const title = `\`${operation}\`${detail}, ${countOf(callers, "caller")}`;
     const runs = await alternate(title, rounds, (side) => callBackToBack(loops[side]));
-    for (const side of SIDES) await loops[side].close?.();
+    for (const side of SIDES) await loops[side].close();
     return { title, runs };
   };
   try {

@@ -6,7 +6,7 @@ import type { Method } from "../method.ts";
 import type { Table } from "../table.ts";
 
 export function measure({ scale }: Method): Table {
-  const cases = TRACES.filter(({ name }) => /0\.8|shifts/.test(name)).flatMap((trace) =>
+  const cases = TRACES.flatMap((trace) =>
     SHARES.map((share) => ({ trace, share })),
   );
   return {

@@ -6,10 +6,9 @@ export interface RedisProgram {
   readonly product: "Valkey" | "Redis";
   /** The product and its version, as results should name it: "Valkey 9.1.0". */
   readonly title: string;
-  /** The executables to run: the server, its command-line client and its benchmark tool. */
+  /** The executables to run: the server and its command-line client. */
   readonly server: string;
   readonly cli: string;
-  readonly benchmark: string;
 }
 
 export const NO_REDIS = "neither valkey-server nor redis-server is installed";
@@ -47,7 +46,6 @@ function probe(server: string, env: NodeJS.ProcessEnv): RedisProgram | undefined
   const version = /\bv=(\d+\.\d+\.\d+)/.exec(text)?.[1];
   if (version === undefined) return undefined;
   const product = text.startsWith("Redis") ? "Redis" : "Valkey";
-  const tool = (name: string): string =>
-    server.endsWith("-server") ? server.replace(/server$/, name) : `redis-${name}`;
-  return { product, title: `${product} ${version}`, server, cli: tool("cli"), benchmark: tool("benchmark") };
+  const cli = server.endsWith("-server") ? server.replace(/server$/, "cli") : "redis-cli";
+  return { product, title: `${product} ${version}`, server, cli };
 }

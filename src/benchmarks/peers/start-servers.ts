@@ -1,9 +1,8 @@
-// Starts the servers to compare: Ringhold, Redis Cluster, memcached. All use free loopback ports and
+// Starts the servers to compare: Ringhold, and Redis alone or as a cluster. All use free loopback ports and
 // temporary directories, keep data in memory only, and are removed when the benchmark ends. The Redis servers
 // are Valkey where that is installed (`find-redis-server.ts`).
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
 import { createConnection } from "node:net";
 import { findFreePorts } from "../../local/free-port.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
@@ -16,12 +15,6 @@ export interface Servers {
   readonly addresses: readonly string[];
   readonly pids: readonly number[];
   stop(): Promise<void>;
-}
-
-/** Servers that can be killed and restarted individually. `pids` is not updated after a restart. */
-export interface RestartableServers extends Servers {
-  end(index: number, signal: NodeJS.Signals): Promise<void>;
-  startAgain(index: number): Promise<void>;
 }
 
 /** Returns the version that `program --version` prints, or `undefined` if the program is not installed. */
@@ -53,15 +46,25 @@ export async function startRingholdNodes(
 
 /** Starts standalone Redis servers without persistence. */
 export async function startRedisServers(count: number, config: readonly string[] = []): Promise<Servers> {
-  const flags = (port: string) => ["--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
-  return startEach(count, requireRedis().server, (port) => [...flags(port), ...config]);
+  const { server } = requireRedis();
+  const flags = ["--bind", "127.0.0.1", "--save", "", "--appendonly", "no", ...config];
+  const ports = await findFreePorts(count);
+  const children = ports.map((port) =>
+    endingWithThisProcess(spawn(server, ["--port", `${port}`, ...flags], { stdio: "ignore" })),
+  );
+  await Promise.all(ports.map(untilListening));
+  return {
+    addresses: ports.map((port) => `127.0.0.1:${port}`),
+    pids: pidsOf(children),
+    stop: () => killAll(children),
+  };
 }
 
 /** Starts a Redis Cluster of 3 masters, each with `replicasEach` replicas, without persistence. */
 export async function startRedisCluster(
   replicasEach: number,
   config: readonly string[] = [],
-): Promise<RestartableServers> {
+): Promise<Servers> {
   const { cli } = requireRedis();
   const count = 3 + 3 * replicasEach;
   const folder = temporaryFolder("redis-bench-");
@@ -75,19 +78,7 @@ export async function startRedisCluster(
     ]);
   const children = clientPorts.map(startOne);
   const addresses = clientPorts.map((port) => `127.0.0.1:${port}`);
-  const servers = {
-    addresses,
-    pids: pidsOf(children),
-    stop: () => killAll(children, folder),
-    async end(index: number, signal: NodeJS.Signals) {
-      children[index]!.kill(signal);
-      await once(children[index]!, "exit");
-    },
-    async startAgain(index: number) {
-      children[index] = startOne(clientPorts[index]!, index);
-      await untilListening(clientPorts[index]!);
-    },
-  };
+  const servers: Servers = { addresses, pids: pidsOf(children), stop: () => killAll(children, folder) };
   try {
     await Promise.all(clientPorts.map(untilListening));
     const flags = ["--cluster", "create", ...addresses, "--cluster-replicas", `${replicasEach}`];
@@ -125,30 +116,6 @@ function isRedisReady(cli: string, port: number, replicasEach: number): boolean 
   return replication.includes("role:slave")
     ? replication.includes("master_link_status:up")
     : replication.includes(`connected_slaves:${replicasEach}`);
-}
-
-/** Starts memcached servers with one thread each, so each uses one core like a Ringhold or Redis node. */
-export async function startMemcached(count: number): Promise<Servers> {
-  const flags = ["-l", "127.0.0.1", "-t", "1", "-m", "1024", "-u", "nobody"];
-  return startEach(count, "memcached", (port) => ["-p", port, ...flags]);
-}
-
-/** Starts `count` servers of one program, each on its own port. */
-async function startEach(
-  count: number,
-  program: string,
-  flagsFor: (port: string) => readonly string[],
-): Promise<Servers> {
-  const ports = await findFreePorts(count);
-  const children = ports.map((port) =>
-    endingWithThisProcess(spawn(program, flagsFor(`${port}`), { stdio: "ignore" })),
-  );
-  await Promise.all(ports.map(untilListening));
-  return {
-    addresses: ports.map((port) => `127.0.0.1:${port}`),
-    pids: pidsOf(children),
-    stop: () => killAll(children),
-  };
 }
 
 async function untilListening(port: number): Promise<void> {

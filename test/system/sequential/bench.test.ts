@@ -4,35 +4,13 @@
 // @module-tag soak
 
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
-import { measureCrowd } from "../../../bench/cluster/crowd.ts";
+import { expect, test } from "vitest";
 import { measureFailover } from "../../../src/benchmarks/failover.ts";
 import { startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
 import { commandFile } from "../../../src/local/node-process.ts";
 
 const run = promisify(execFile);
-
-test("bench/compare/versus.ts compares the contenders it is asked for, prints their medians and draws them", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "ringhold-bench-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const chart = join(folder, "chart.svg");
-  const times = ["--rounds", "1", "--seconds", "0.2", "--warmup", "0.1", "--keys", "200"];
-  const flags = ["--only", "get-64", "--clients", "ringhold,null", "--svg", chart, ...times];
-
-  const { stdout } = await run(process.execPath, ["--import", "tsx", "bench/compare/versus.ts", ...flags]);
-
-  expect(stdout).toMatch(/^ringhold +[\d,]+ .*1\.00$/m);
-  expect(stdout).toMatch(/^null +[\d,]+ /m);
-  expect(stdout).not.toContain("WRONG");
-  // The chart omits the no-op baseline client, so it has only one bar.
-  const drawn = readFileSync(chart, "utf8");
-  expect(drawn.match(/<rect /g)).toHaveLength(1);
-  expect(drawn).toContain("get, 100 bytes, 64 outstanding");
-});
 
 test("bench/compare/production.ts prints a row for this checkout and a baseline, and credits its source", async () => {
   const flags =
@@ -74,14 +52,4 @@ test("src/benchmarks/failover.ts kills a node and counts what callers noticed", 
   } finally {
     await servers.stop();
   }
-});
-
-test("bench/cluster/crowd.ts serves active clients alone and beside idle ones, and says what those cost", async () => {
-  const result = await measureCrowd({ idle: 20, active: 4, settleMs: 100, serveMs: 200 });
-
-  for (const { callsPerSecond, least } of [result.alone, result.beside]) {
-    expect(callsPerSecond).toBeGreaterThan(0);
-    expect(least, "every client completes a call").toBeGreaterThan(0);
-  }
-  expect([result.idleCpuMicros, result.idleKib].every(Number.isFinite)).toBe(true);
 });

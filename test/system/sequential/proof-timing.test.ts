@@ -4,7 +4,7 @@
 
 import { performance } from "node:perf_hooks";
 import { describe, expect, test } from "vitest";
-import { welchT } from "../../../bench/lib/welch.ts";
+import { welchT } from "../../support/welch.ts";
 import {
   deriveUserKey,
   matchingSecrets,

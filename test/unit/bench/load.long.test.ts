@@ -1,8 +1,6 @@
 // Smoke tests of the benchmarks. They check that short runs give consistent results, and ignore speed.
 
 import { describe, expect, test, vi } from "vitest";
-import { measureFloor } from "../../../bench/micro/floors.ts";
-import { measurePath } from "../../../bench/micro/path.ts";
 import { hasClient, openTarget } from "../../../src/benchmarks/load/clients.ts";
 import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu-time.ts";
 import { measure } from "../../../src/benchmarks/load/load-run.ts";
@@ -63,26 +61,4 @@ test("cpuMicrosOf sees this process work and knows nothing of one that is not th
 test("hasClient returns true for clients that need no package", () => {
   expect(hasClient("null")).toBe(true);
   expect(hasClient("ringhold")).toBe(true);
-});
-
-// These tests run concurrently, because they mostly wait for their nodes to form a cluster.
-test.concurrent.each(["get", "set", "getMany"] as const)(
-  "the way without sockets answers a %s rightly",
-  async (operation) => {
-    await vi.waitFor(async () => {
-      const result = await measurePath({ operation, outstanding: 8, keys: 100, measureMs: 150 });
-
-      expect(result.operationsPerSecond).toBeGreaterThan(0);
-      expect(result.wrong).toBe(0);
-    }, 120_000);
-  },
-);
-
-test.each(["tcp", "ws"] as const)("an echo over %s comes back", async (echo) => {
-  await vi.waitFor(async () => {
-    const floor = await measureFloor(echo, 64, 60);
-
-    expect(floor.perSecond).toBeGreaterThan(0);
-    expect(floor.p50Ms).toBeGreaterThan(0);
-  }, 120_000);
 });

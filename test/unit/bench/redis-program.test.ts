@@ -31,7 +31,7 @@ describe.skipIf(process.platform === "win32")("findRedis", () => {
   test("takes the server that VALKEY_SERVER names, with the tools beside it", () => {
     const program = findRedis({ PATH: redis, VALKEY_SERVER: join(valkey, "valkey-server") });
 
-    expect(program).toMatchObject({ title: "Valkey 9.1.0", benchmark: join(valkey, "valkey-benchmark") });
+    expect(program).toMatchObject({ title: "Valkey 9.1.0", cli: join(valkey, "valkey-cli") });
   });
 
   test("does not fall back when VALKEY_SERVER is wrong", () => {
