@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { oneOf, parsePositive, runBenchmark } from "../src/benchmarks/arguments.ts";
 import { requireRedis } from "../src/benchmarks/peers/find-redis-server.ts";
 import { packageFolder } from "../src/local/package-folder.ts";
-import { requireLibraries } from "./compare/express/application.ts";
+import { requireLibraries } from "./report/express/application.ts";
 import { renderMarkdown, withBlock, withSummary } from "./report/markdown.ts";
 import { FULL, type Method, TRIAL } from "./report/method.ts";
 import { TABLE_NAMES, type Table, type TableName } from "./report/table.ts";

@@ -6,7 +6,6 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { packageFolder } from "../src/local/package-folder.ts";
 
-const GROUPS = ["micro", "cluster", "compare", "."] as const;
 /** Subcommands of `ringhold bench`, with what they measure. */
 const SHIPPED: Readonly<Record<string, string>> = {
   load: "One type of call or a mix on one cluster, in a closed or open loop",
@@ -25,15 +24,13 @@ interface Benchmark {
 const root = packageFolder();
 
 function listBenchmarks(): Benchmark[] {
-  const own = GROUPS.flatMap((group) =>
-    readdirSync(join(root, "bench", group))
-      .filter((file) => file.endsWith(".ts") && file !== "run.ts")
-      .map((file) => {
-        const name = file.slice(0, -".ts".length);
-        const about = firstSentence(readFileSync(join(root, "bench", group, file), "utf8"));
-        return { name, about, command: [join(".tools", "bench", group, `${name}.js`)] };
-      }),
-  );
+  const own = readdirSync(join(root, "bench"))
+    .filter((file) => file.endsWith(".ts") && file !== "run.ts")
+    .map((file) => {
+      const name = file.slice(0, -".ts".length);
+      const about = firstSentence(readFileSync(join(root, "bench", file), "utf8"));
+      return { name, about, command: [join(".tools", "bench", `${name}.js`)] };
+    });
   const shipped = Object.entries(SHIPPED).map(([name, about]) => ({
     name,
     about,

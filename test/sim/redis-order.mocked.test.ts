@@ -2,7 +2,7 @@
 
 import { EventEmitter } from "node:events";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { WORKLOADS, type Workload } from "../../bench/compare/production/workloads.ts";
+import { WORKLOADS, type Workload } from "../../bench/production/workloads.ts";
 import { Prng } from "../../src/base/hashing/prng.ts";
 import type { Call } from "../../src/redis/command-call.ts";
 import { type Claim, CommandOrder } from "../../src/redis/order/command-order.ts";

@@ -1,6 +1,6 @@
 // How evenly the ring spreads copies. This is computed, so one round is enough.
 
-import { machines, zones } from "../../micro/placement/layouts.ts";
+import { machines, zones } from "../../placement/layouts.ts";
 import type { Table } from "../table.ts";
 
 export function measure(): Table {

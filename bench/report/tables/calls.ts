@@ -2,9 +2,9 @@
 
 import { countOf } from "../../../src/base/text/text-table.ts";
 import { startRedisServers, startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
-import { type Calls, type ClientName, openClient } from "../../compare/app/clients.ts";
-import type { Workload } from "../../compare/app/workloads.ts";
 import { callBackToBack, type Loop } from "../../lib/call-back-to-back.ts";
+import type { Workload } from "../../lib/sample-values.ts";
+import { type Calls, type ClientName, openClient } from "../calls/clients.ts";
 import { type Comparison, costSummary, costTable } from "../cost-table.ts";
 import { alternate, type Method, SIDES, type Side } from "../method.ts";
 import { SUMMARY_LABELS, type Table } from "../table.ts";

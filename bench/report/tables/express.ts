@@ -1,15 +1,10 @@
 // The requests of an Express application, with the SDK's slowest and fastest setup, and at the Redis port.
 
 import { packageFolder } from "../../../src/local/package-folder.ts";
-import {
-  type Application,
-  measure as browse,
-  type Setup,
-  withApplication,
-} from "../../compare/express/application.ts";
 import type { Turn } from "../../lib/call-back-to-back.ts";
 import { PORT_MODES, PORT_TITLES } from "../../lib/redis-port.ts";
 import { type Comparison, costSummary, costTable } from "../cost-table.ts";
+import { type Application, measure as browse, type Setup, withApplication } from "../express/application.ts";
 import { alternate, type Method } from "../method.ts";
 import { SUMMARY_LABELS, type Table } from "../table.ts";
 

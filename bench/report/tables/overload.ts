@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { startRedisServers, startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
-import { type Callers, startCallers } from "../../abuse/overload/callers.ts";
-import { findCapacity, goodputOf, most, sum, together } from "../../abuse/overload/goodput.ts";
-import { keepTo } from "../../lib/cores.ts";
 import { eachRound, formatFigure, spread } from "../figures.ts";
 import { alternate, type Method, SIDES } from "../method.ts";
+import { type Callers, startCallers } from "../overload/callers.ts";
+import { keepTo } from "../overload/cores.ts";
+import { findCapacity, goodputOf, most, sum, together } from "../overload/goodput.ts";
 import type { Table } from "../table.ts";
 
 const SETS = 0.5;

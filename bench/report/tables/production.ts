@@ -3,10 +3,10 @@
 import { formatCount } from "../../../src/base/text/text-table.ts";
 import { shareOf } from "../../../src/benchmarks/load/mix.ts";
 import { packageFolder } from "../../../src/local/package-folder.ts";
-import { plannedMicros } from "../../compare/production/planned-micros.ts";
-import { PHASES, type Phases, type RunSize, runWorkload } from "../../compare/production/run-workload.ts";
-import { WORKLOADS, type Workload } from "../../compare/production/workloads.ts";
 import { PORT_MODES, PORT_TITLES } from "../../lib/redis-port.ts";
+import { plannedMicros } from "../../production/planned-micros.ts";
+import { PHASES, type Phases, type RunSize, runWorkload } from "../../production/run-workload.ts";
+import { WORKLOADS, type Workload } from "../../production/workloads.ts";
 import { eachRound, figuresOf, spread } from "../figures.ts";
 import { alternateAmong, type Method, type Runs } from "../method.ts";
 import { SUMMARY_LABELS, type SummaryRow, type Table } from "../table.ts";

@@ -4,7 +4,7 @@
 // are a permutation of 0 to 127, drawn per member and block, and the other 25 bits are a hash. So in every
 // block each member has exactly one score in each 128th of the range, and wins nearly the same number of
 // slots everywhere on the ring. A member's slot count has half the variance that independent scores would
-// give. Fewer members exceed their slot limit, and a join moves less (`bench/micro/ring.ts` measures both).
+// give. Fewer members exceed their slot limit, and a join moves less (`bench/ring.ts` measures both).
 //
 // A member of weight w draws w scores per slot and keeps the best. (The usual -ln(u)/w needs a logarithm,
 // which engines may round differently; two members must never disagree on a slot.) Source: Thaler and

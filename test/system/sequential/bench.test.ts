@@ -12,14 +12,14 @@ import { commandFile } from "../../../src/local/node-process.ts";
 
 const run = promisify(execFile);
 
-test("bench/compare/production.ts prints a row for this checkout and a baseline, and credits its source", async () => {
+test("bench/production.ts prints a row for this checkout and a baseline, and credits its source", async () => {
   const flags =
     "--workloads 22 --share 0.1 --keys 200 --warmup 1 --seconds 1 --only ringhold,baseline --baseline .";
 
   const { stdout } = await run(process.execPath, [
     "--import",
     "tsx",
-    "bench/compare/production.ts",
+    "bench/production.ts",
     ...flags.split(" "),
   ]);
 

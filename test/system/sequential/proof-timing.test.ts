@@ -4,7 +4,6 @@
 
 import { performance } from "node:perf_hooks";
 import { describe, expect, test } from "vitest";
-import { welchT } from "../../support/welch.ts";
 import {
   deriveUserKey,
   matchingSecrets,
@@ -16,6 +15,7 @@ import {
   userKeyOf,
   userKeyProved,
 } from "../../../src/io/security/auth-proofs.ts";
+import { welchT } from "../../support/welch.ts";
 
 const INPUT = Uint8Array.from({ length: 600 }, (_, index) => index % 251);
 const GRANTS = { classes: ["read"], prefixes: [""] } as const;

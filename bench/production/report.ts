@@ -1,7 +1,7 @@
 // Formats the results of the production workloads, with a row for every run.
 
-import { type Column, formatCount, renderTable } from "../../../src/base/text/text-table.ts";
-import { describeFailures, type Measurement } from "../../../src/benchmarks/load/measurement.ts";
+import { type Column, formatCount, renderTable } from "../../src/base/text/text-table.ts";
+import { describeFailures, type Measurement } from "../../src/benchmarks/load/measurement.ts";
 import { PHASES, type Phases } from "./run-workload.ts";
 
 export interface Result {

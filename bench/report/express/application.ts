@@ -12,8 +12,8 @@ import {
 } from "../../../src/benchmarks/peers/start-servers.ts";
 import { findFreePorts } from "../../../src/local/free-port.ts";
 import { packageFolder } from "../../../src/local/package-folder.ts";
-import { backgroundPids } from "../../lib/background-pids.ts";
 import { type PortMode, startBehindPort } from "../../lib/redis-port.ts";
+import { backgroundPids } from "./background-pids.ts";
 import type { ServerPlan } from "./server.ts";
 import { Visitors } from "./visitors.ts";
 

@@ -12,17 +12,17 @@
 import { execFileSync } from "node:child_process";
 import { cpus } from "node:os";
 import { Bench } from "tinybench";
-import { mix32, slotOfKey } from "../../src/base/hashing/hash.ts";
-import { Prng } from "../../src/base/hashing/prng.ts";
-import { type MemberId, SLOT_COUNT, type Slot } from "../../src/base/ids.ts";
-import { Ring, type RingMember, ringParameters } from "../../src/core/ring/ring.ts";
+import { mix32, slotOfKey } from "../src/base/hashing/hash.ts";
+import { Prng } from "../src/base/hashing/prng.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../src/base/ids.ts";
+import { Ring, type RingMember, ringParameters } from "../src/core/ring/ring.ts";
 import {
   idealMovedCopiesShare,
   idealMovedShare,
   movedCopiesShare,
   movedShare,
-} from "../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
+} from "../src/core/ring/ring-diff.ts";
+import { loadHashes } from "../src/io/hashes.ts";
 
 const SEED = 1;
 const BATCH = 10_000;

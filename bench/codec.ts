@@ -9,12 +9,12 @@
 import { cpus } from "node:os";
 import { Packr, Unpackr } from "msgpackr";
 import { Bench } from "tinybench";
-import { Prng } from "../../src/base/hashing/prng.ts";
-import type { Message } from "../../src/core/messages/message.ts";
-import type { GetReply } from "../../src/core/messages/replies.ts";
-import type { GetRequest } from "../../src/core/messages/requests.ts";
-import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
-import type { Source } from "../../src/wire/schema.ts";
+import { Prng } from "../src/base/hashing/prng.ts";
+import type { Message } from "../src/core/messages/message.ts";
+import type { GetReply } from "../src/core/messages/replies.ts";
+import type { GetRequest } from "../src/core/messages/requests.ts";
+import { decodeFrame, encodeFrame } from "../src/wire/codec.ts";
+import type { Source } from "../src/wire/schema.ts";
 
 const SEED = 7;
 const SIZES = [1, 64, 512];

@@ -10,17 +10,17 @@ import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { formatCount } from "../../src/base/text/text-table.ts";
+import { formatCount } from "../src/base/text/text-table.ts";
 import {
   oneOf,
   parsePositive,
   parsePositiveInteger,
   parseSecondsAsMs,
   runBenchmark,
-} from "../../src/benchmarks/arguments.ts";
-import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
-import { packageFolder } from "../../src/local/package-folder.ts";
-import { PORT_MODES } from "../lib/redis-port.ts";
+} from "../src/benchmarks/arguments.ts";
+import { findRedis, NO_REDIS } from "../src/benchmarks/peers/find-redis-server.ts";
+import { packageFolder } from "../src/local/package-folder.ts";
+import { PORT_MODES } from "./lib/redis-port.ts";
 import { plannedMicros } from "./production/planned-micros.ts";
 import { describeRun, type Result, report } from "./production/report.ts";
 import { commandOf, PROCESSES, type RunSize, runWorkload } from "./production/run-workload.ts";

@@ -3,7 +3,7 @@
 
 import { createRequire } from "node:module";
 import type { connect } from "../../../src/index.ts";
-import { type Operation, valuesOf, type Workload } from "./workloads.ts";
+import { type Operation, valuesOf, type Workload } from "../../lib/sample-values.ts";
 
 const require = createRequire(import.meta.url);
 const TTL_SECONDS = 600;
@@ -17,10 +17,7 @@ const CLIENT_SIDE_CACHE = {
   clientSideCache: { ttl: 0, maxEntries: 0, evictPolicy: "LRU" },
 } as const;
 
-export type ClientName =
-  | keyof typeof RINGHOLD_OPTIONS
-  | "ioredis"
-  | "node-redis+near";
+export type ClientName = keyof typeof RINGHOLD_OPTIONS | "ioredis" | "node-redis+near";
 export interface Calls extends Readonly<Record<Operation, (key: string) => Promise<unknown>>> {
   close(): unknown;
 }

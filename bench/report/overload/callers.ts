@@ -11,8 +11,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Histogram } from "../../../src/base/structures/histogram.ts";
 import { CacheError, connect } from "../../../src/index.ts";
-import { keepTo } from "../../lib/cores.ts";
 import { TIMEOUT_MS } from "../../lib/timeout.ts";
+import { keepTo } from "./cores.ts";
 
 /**
  * One period of load. With `rate`, calls start on a fixed schedule (open loop). Without it, each of the

@@ -5,7 +5,7 @@
 // https://creativecommons.org/licenses/by/4.0/. The Zipf exponents are rounded. The load is generated from
 // these figures: it does not replay the traces, and has other key sizes, key counts and TTLs.
 
-import type { Mix } from "../../../src/benchmarks/load/mix.ts";
+import type { Mix } from "../../src/benchmarks/load/mix.ts";
 
 export const CREDIT =
   "Generated from the statistics of Twitter's caches by Juncheng Yang, Yao Yue and Rashmi Vinayak\n" +

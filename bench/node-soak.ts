@@ -10,12 +10,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Histogram } from "../../src/base/structures/histogram.ts";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
-import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
-import { CacheError, connect } from "../../src/index.ts";
-import { residentBytesOf } from "../../src/io/os/os-process.ts";
-import { fetchNodeStatus } from "../../src/local/node-http.ts";
+import { Histogram } from "../src/base/structures/histogram.ts";
+import { cpuMicrosOf } from "../src/benchmarks/load/cpu-time.ts";
+import { startRingholdNodes } from "../src/benchmarks/peers/start-servers.ts";
+import { CacheError, connect } from "../src/index.ts";
+import { residentBytesOf } from "../src/io/os/os-process.ts";
+import { fetchNodeStatus } from "../src/local/node-http.ts";
 
 const { values: args } = parseArgs({
   options: {

@@ -1,7 +1,7 @@
 // Asks `ringhold plan` for its estimate of a workload, to print it beside the measured cost.
 
 import { execFileSync } from "node:child_process";
-import { shareOf } from "../../../src/benchmarks/load/mix.ts";
+import { shareOf } from "../../src/benchmarks/load/mix.ts";
 import { commandOf } from "./run-workload.ts";
 import type { Workload } from "./workloads.ts";
 

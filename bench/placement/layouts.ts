@@ -1,11 +1,11 @@
 // Builds the ring of a layout, and adds a node. Each result is a table row: the name, the fullest member over
 // its share, the copies moved over those needed, and the failure that the layout tolerates.
 
-import { type MemberId, SLOT_COUNT } from "../../../src/base/ids.ts";
-import { type LayoutMember, layoutOf, plannedRingOf } from "../../../src/core/ring/layout.ts";
-import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { movedCopiesShare } from "../../../src/core/ring/ring-diff.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
+import { type MemberId, SLOT_COUNT } from "../../src/base/ids.ts";
+import { type LayoutMember, layoutOf, plannedRingOf } from "../../src/core/ring/layout.ts";
+import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
+import { movedCopiesShare } from "../../src/core/ring/ring-diff.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 
 const REPLICAS = 3;
 const COPIES = REPLICAS * SLOT_COUNT;

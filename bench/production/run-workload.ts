@@ -3,15 +3,15 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { TargetSpec } from "../../../src/benchmarks/load/client-interface.ts";
-import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu-time.ts";
-import { fillKeys, measurePhases } from "../../../src/benchmarks/load/fleet.ts";
-import type { Measurement } from "../../../src/benchmarks/load/measurement.ts";
-import type { Work } from "../../../src/benchmarks/load/workload.ts";
-import { type Servers, startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
-import { type PortMode, startBehindPort } from "../../lib/redis-port.ts";
-import { startReplicatedRedis } from "../../lib/replicated-redis.ts";
-import { TIMEOUT_MS } from "../../lib/timeout.ts";
+import type { TargetSpec } from "../../src/benchmarks/load/client-interface.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
+import { fillKeys, measurePhases } from "../../src/benchmarks/load/fleet.ts";
+import type { Measurement } from "../../src/benchmarks/load/measurement.ts";
+import type { Work } from "../../src/benchmarks/load/workload.ts";
+import { type Servers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
+import { type PortMode, startBehindPort } from "../lib/redis-port.ts";
+import { TIMEOUT_MS } from "../lib/timeout.ts";
+import { startReplicatedRedis } from "./replicated-redis.ts";
 import type { Workload } from "./workloads.ts";
 
 export const PHASES = ["start", "steady", "kill"] as const;

@@ -7,12 +7,12 @@
 // Run with `npm run bench -- values [ROUNDS] [FOLDER]`. The folder's JSON files replace the generated
 // documents.
 
-import { ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts";
-import { packGeneral, unpackGeneral } from "../../src/client/values/full-msgpack-codec.ts";
-import { decodeValue, encodeValue } from "../../src/client/values/value-codec.ts";
-import { VALUES } from "../compare/app/workloads.ts";
-import { generateDocuments, readDocuments } from "../lib/documents.ts";
-import { median } from "../lib/median.ts";
+import { ownCpuMicros } from "../src/benchmarks/load/cpu-time.ts";
+import { packGeneral, unpackGeneral } from "../src/client/values/full-msgpack-codec.ts";
+import { decodeValue, encodeValue } from "../src/client/values/value-codec.ts";
+import { generateDocuments, readDocuments } from "./lib/documents.ts";
+import { median } from "./lib/median.ts";
+import { VALUES } from "./lib/sample-values.ts";
 
 const rounds = Number(process.argv[2] ?? 7);
 const folder = process.argv[3];

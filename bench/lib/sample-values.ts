@@ -1,6 +1,6 @@
 // The values that benchmarks store and encode.
 
-import { generateDocuments } from "../../lib/documents.ts";
+import { generateDocuments } from "./documents.ts";
 
 export type Operation = "get" | "set" | "increment";
 

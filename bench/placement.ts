@@ -4,7 +4,7 @@
 // when one node joins, over those that the new node gets. Both are ideally 1, and neither depends on the
 // machine. Run with `npm run bench -- placement`.
 
-import { renderTable } from "../../src/base/text/text-table.ts";
+import { renderTable } from "../src/base/text/text-table.ts";
 import { machines, zones } from "./placement/layouts.ts";
 
 const rows = [
