@@ -11,16 +11,16 @@ permissions:
 
 jobs:
   parts:
-    name: ${{ matrix.part }} on Node.js 20
+    name: ${{ matrix.part }}
     strategy:
       fail-fast: false
       matrix:
-        part: [check, simulations, integration, processes, upgrade, adapters, availability]
+        part: [check, simulations, parallel, sequential, upgrade, adapters, availability]
     runs-on: ubuntu-latest
-    # As root in a Debian container, the script installs the programs that the tests need. The tests of network
-    # faults create network namespaces.
+    # As root in a Debian container, the script installs the programs that the tests need, and the oldest
+    # supported Node.js for `npm test`. The tests of network faults create network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --init --privileged
     timeout-minutes: 30
     steps:

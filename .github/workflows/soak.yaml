@@ -1,5 +1,5 @@
-# What is too long for CI: simulator seeds that have never run, the soak tier, old libraries, and the smoke test
-# under Wine.
+# What is too long for CI: simulator seeds that have never run, the soak tier, old libraries, the newest
+# Node.js, and the smoke test under Wine.
 name: Soak
 
 on:
@@ -21,18 +21,18 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 24
       - run: npm ci
       # A failure prints the command that repeats it.
       - run: npm run sim -- --from "$(date +%y%m%d)000" --seeds 20 --once --workers 4 --keep-going
       - run: npm run sim -- races --seed "$(date +%y%m%d)" --runs 20
 
   soak:
-    name: npm run test:soak
+    name: The soak tier, other installers and databases
     runs-on: ubuntu-latest
     # The tests of network faults create network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --init --privileged
     timeout-minutes: 180
     steps:
@@ -42,15 +42,21 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: apt-get update && apt-get install -y --no-install-recommends redis-server python3-redis faketime iproute2 chromium
-      - run: npm ci && test/system/adapters/run.sh --install
-      - run: npm run test:soak
-      - name: Test the adapters with the preceding major versions of their libraries
-        if: ${{ !cancelled() }}
-        run: npm run test:adapters -- --project previous
-      - name: Test the libraries for Redis in the unordered mode
-        if: ${{ !cancelled() }}
-        run: RINGHOLD_REDIS_UNORDERED=true npm run test:adapters -- adapters.spec bentocache collections databases keyv-redis keyv-suite scripts socket-io
+      - run: bash .ci/run nightly
+
+  newest:
+    name: npm test on the newest Node.js
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: latest
+      - run: npm ci
+      - run: npm test
 
   oldest:
     name: Adapters with the oldest versions that the manual names

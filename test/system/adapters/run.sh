@@ -7,7 +7,9 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../../.." && pwd)
-for folder in "$here" "$here/previous" "$here/recipes"; do
+versions=("$here")
+[[ " $* " == *" --project current "* ]] || versions+=("$here/previous")
+for folder in "${versions[@]}" "$here/recipes"; do
   rm -rf "$folder/node_modules/ringhold"
   if [ ! "$folder/node_modules/.package-lock.json" -nt "$folder/package.json" ]; then
     (cd "$folder" && npm install --ignore-scripts --no-audit --no-fund && touch node_modules/.package-lock.json)
@@ -16,14 +18,14 @@ done
 [ "${1:-}" != --install ] || exit 0
 if [ "${1:-}" = --oldest ]; then
   shift
-  for folder in "$here" "$here/previous" "$here/recipes"; do
+  for folder in "${versions[@]}" "$here/recipes"; do
     # --force: an old library may not allow the pinned versions of its peers. The next run restores the pins.
     (cd "$folder" && node -p 'Object.entries(require("./package.json").oldest).map((pair) => pair.join("@")).join(" ")' |
       xargs npm install --no-save --force --ignore-scripts --no-audit --no-fund && rm node_modules/.package-lock.json)
   done
 fi
 [ -f "$root/dist/src/adapters/express-session.js" ] || (cd "$root" && npm run build)
-for folder in "$here" "$here/previous"; do
+for folder in "${versions[@]}"; do
   installed="$folder/node_modules/ringhold"
   # Copy the package: through a symlink, Node would look for these libraries in the project's own folder.
   mkdir "$installed"
