@@ -10,6 +10,7 @@
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import { allSlots, type MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { RULES_MAX } from "../messages/limits.ts";
@@ -29,6 +30,7 @@ const UNCONFIRMED_MAX = 10_000;
 
 export interface InvalidationSyncParts {
   readonly store: Store;
+  readonly clock: HybridClock;
   readonly view: ClusterView;
   readonly slots: SlotStates;
   readonly promises: PaxosPromises;
@@ -87,8 +89,10 @@ export class InvalidationSync {
 
   /** Applies and acknowledges a peer's rules. */
   received(from: MemberId, message: Invalidate | InvalidateRules, now: Now): void {
-    const { store, outbox, tagDrops } = this.#parts;
+    const { store, clock, outbox, tagDrops } = this.#parts;
     store.invalidate(message);
+    // Otherwise a load that begins here next could get a version below the cutoff, and count as outdated.
+    for (const [, version] of [...message.tags, ...message.prefixes]) clock.observe(version, now.wallMs);
     if (message.kind === "invalidateRules" && message.retiredVersion > 0)
       this.#invalidateUnreplicated(message.retiredVersion, now);
     tagDrops.before(message, now, () =>

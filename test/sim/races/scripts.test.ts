@@ -127,6 +127,15 @@ test("MULTI sees an async write that the key's first replica takes as it leaves"
   expect(await explorer.explore(race, 3)).toBeUndefined();
 });
 
+test("getOrSet stores its value just after invalidateTags at a node whose clock is ahead", async () => {
+  const race: Race = {
+    ...{ ...USUAL, ahead: "out", kind: "text", start: "tagged" },
+    ...{ calls: ["invalidateTags", "getOrSet"], at: ["out", "out"] },
+  };
+
+  expect(await explorer.explore(race, 3)).toBeUndefined();
+});
+
 class DeafCoordinator extends NodeCore {
   override step(input: Input, now: Now) {
     if (input.kind !== "peer" || input.message.kind !== "replicated") return super.step(input, now);
