@@ -27,7 +27,7 @@ import type { RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { OWNER_SILENCE_MS, SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import { isPreparing } from "../write/paxos-proposer.ts";
+import { isPreparing } from "../store/entry.ts";
 import { REASONS } from "../write/write-result.ts";
 import { OwnerQuery, type OwnerQueryResult } from "./owner-query.ts";
 
@@ -62,7 +62,7 @@ export class OwnerHandover {
     const isAsync = request.kind === "write" && request.write === "async" && request.change.type !== "commit";
     this.#hasSeenAsync ||= isAsync;
     if (!this.#hasSeenAsync) return false;
-    if (request.kind === "get" ? request.read !== "one" : !isAsync && !isPreparing({ request })) return false;
+    if (request.kind === "get" ? request.read !== "one" : !isAsync && !isPreparing(request)) return false;
     const { view } = this.#context;
     return this.#memberToAsk(request, now) !== undefined && view.allSupport(OWNER_HANDOVER);
   }

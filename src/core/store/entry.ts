@@ -4,7 +4,7 @@
 import { codeUnitAt } from "../../base/text/code-units.ts";
 import { emptyAtOf } from "../collections/collection-format.ts";
 import { NO_CLIENT } from "../messages/special-values.ts";
-import type { Entry } from "../messages/values.ts";
+import type { Change, Entry } from "../messages/values.ts";
 import { freshUntil, isEvictionExempt, isNegativeOrPlaceholder } from "../shared/entry-metadata.ts";
 
 /** The part of an entry that orders it among the versions of its key. */
@@ -18,6 +18,11 @@ export const PREPARED_UNTIL = Number.MAX_SAFE_INTEGER - 1;
 
 export function isPrepared({ expiresAt }: Pick<Entry, "expiresAt">): boolean {
   return expiresAt === PREPARED_UNTIL;
+}
+
+/** Whether the write is the prepare step of a transaction's two-phase commit. */
+export function isPreparing({ change }: { readonly change: Change }): boolean {
+  return change.type === "put" && isPrepared(change);
 }
 
 /** Key prefix of transaction records. Key listings and entry counts exclude these keys. */

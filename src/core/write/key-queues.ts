@@ -14,14 +14,9 @@ import { isRevision } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
+import { isPreparing } from "../store/entry.ts";
 import { memberCountOf } from "./collection-edits.ts";
-import {
-  type EarlyBallot,
-  isPreparing,
-  mayBeDone,
-  PaxosProposer,
-  type ProposedWrite,
-} from "./paxos-proposer.ts";
+import { type EarlyBallot, mayBeDone, PaxosProposer, type ProposedWrite } from "./paxos-proposer.ts";
 
 /** A batch takes no further write once its edits name this many members, so that it is applied quickly. */
 const BATCH_MEMBERS_MAX = 16_384;
@@ -147,7 +142,7 @@ export class KeyQueues {
       (write) =>
         typeof write === "object" &&
         (write.request.change.type === "put" || isRevision(write.request.change)) &&
-        (write.request.opClient === reservation.opClient || isPreparing(write)),
+        (write.request.opClient === reservation.opClient || isPreparing(write.request)),
     );
     if (index < 0) return true;
     waiting.unshift(...waiting.splice(index, 1));
@@ -215,7 +210,12 @@ export class KeyQueues {
     const { waiting } = queue;
     const [first] = waiting;
     // A write that prepares a transaction is never batched: later writes depend on the transaction's outcome.
-    if (first === undefined || typeof first === "function" || waiting.length === 1 || isPreparing(first)) {
+    if (
+      first === undefined ||
+      typeof first === "function" ||
+      waiting.length === 1 ||
+      isPreparing(first.request)
+    ) {
       waiting.shift();
       return typeof first === "object" ? [first] : first;
     }
@@ -224,7 +224,11 @@ export class KeyQueues {
     const passed: QueuedWrite[] = [];
     let members = 0;
     for (const next of waiting) {
-      if (typeof next === "function" || isPreparing(next) || next.request.write !== first.request.write)
+      if (
+        typeof next === "function" ||
+        isPreparing(next.request) ||
+        next.request.write !== first.request.write
+      )
         break;
       (mayBeDone(this.#context, next) === isRetry ? taken : passed).push(next);
       if (next.request.change.type === "edit") members += memberCountOf(next.request.change);
