@@ -108,7 +108,7 @@ export interface NodeStatus {
   readonly cpu?: CpuStatus;
   /** The mean event loop lag of an in-process node, while its application is busy. Added after 0.3.0. */
   readonly busyLoopDelayMs?: number;
-  /** Missing if no Redis connection has been held up by its order. Added after 0.7.0. */
+  /** Missing if no Redis connection has been held up by its order. Absent before 0.8.0. */
   readonly redisHoldUp?: RedisHoldUp;
 }
 
