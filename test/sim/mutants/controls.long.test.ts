@@ -38,7 +38,6 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "silent-bypass": 7,
   "no-clear-ids": 18,
   "hasty-replica": 3,
-  "floors-mean-nothing": 34,
   "any-two": 2,
   "returned-heads": 2,
   "forgotten-counts": 5,

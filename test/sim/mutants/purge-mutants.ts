@@ -92,9 +92,9 @@ export const PURGE_MUTANTS: readonly Control[] = [
   {
     name: "floors-mean-nothing",
     title: "a replica that lacks a key always claims to have missed the write",
-    overrides: { createNode: answering("missed") },
-    scenario: "overlap",
-    catches: ["no acknowledged write lost", "linearizable", "a lock has one holder", "convergence"],
+    overrides: { isFull: true, createNode: answering("missed") },
+    scenario: "evicted-overwrite",
+    catches: ["no acknowledged write lost", "linearizable"],
   },
   {
     name: "private-uses",

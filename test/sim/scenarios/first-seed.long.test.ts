@@ -3,9 +3,9 @@ import { loadHashes } from "../../../src/io/hashes.ts";
 import { expectHolds, type RunOptions, runOnce } from "../runner/run-seed.ts";
 import { SCENARIOS, scenarioNamed } from "./index.ts";
 
-/** scenarios.long.test.ts runs more, and `npm run sim` as many as you like. */
+/** more-seeds.long.test.ts runs more, and `npm run sim` as many as you like. */
 const SEED = 1;
-/** The slowest scenarios, which scenarios.long.test.ts runs. */
+/** The slowest scenarios, which more-seeds.long.test.ts runs. */
 const LONG: readonly string[] = [
   ...["long-cut", "surge", "gray", "behind", "evicted-pair", "one-way", "rolling-crash", "async-crash"],
   ...[

@@ -20,7 +20,7 @@ import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
 import { cutOffWhileJoining, evictedWhileCopying, joinAndLeave, stoppedTwin, twin } from "./membership.ts";
 import { mixedVersions, recentVersions } from "./mixed-versions.ts";
 import { nearest } from "./nearest.ts";
-import { overlap } from "./overlap.ts";
+import { evictedOverwrite, overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
 import { blueGreen, lostMajority, platform, splitBrain } from "./platform.ts";
@@ -67,6 +67,7 @@ export const SCENARIOS: readonly Scenario[] = [
   crash,
   behind,
   overlap,
+  evictedOverwrite,
   heldLocks,
   hotKeys,
   slowRounds,

@@ -4,9 +4,9 @@ import { expectHolds, type RunOptions, runOnce, runSeed } from "../runner/run-se
 import { SCENARIOS, scenarioNamed } from "./index.ts";
 import { swarm } from "./swarm.ts";
 
-/** scenarios.test.ts has seed 1. Even seeds run with full stores. */
+/** first-seed.long.test.ts has seed 1. Even seeds run with full stores. */
 const SEED = 2;
-/** The scenarios that scenarios.test.ts does not run. */
+/** The scenarios that first-seed.long.test.ts does not run. */
 const OTHERWISE_UNTESTED = [
   "behind",
   "pause",
