@@ -98,11 +98,6 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return this.#links.up.find((link) => link.isResponsive && link.can(capability))?.address;
   }
 
-  /** See {@link NodeLink.frameGapMs}. */
-  frameGapMs(address: string): number {
-    return this.#links.get(address)?.frameGapMs ?? 0;
-  }
-
   isConnected(address: string): boolean {
     return this.#links.get(address)?.phase === "up";
   }

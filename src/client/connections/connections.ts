@@ -103,10 +103,6 @@ export class Connections {
     this.#connections.get(address)?.link?.send(message);
   }
 
-  pace(address: string, gapMs: number): void {
-    this.#connections.get(address)?.link?.pace?.(gapMs);
-  }
-
   flush(): void {
     for (const { link } of this.#connections.values()) link?.flush?.();
   }

@@ -99,7 +99,6 @@ export class CoreRunner {
     const ownMs = this.#ports.scheduler.ownMs(readNow().monoMs);
     if (replies.length === 1) this.feed({ kind: "message", address, message: replies[0]!, ownMs });
     else this.feed({ kind: "messages", address, messages: replies, ownMs });
-    this.#ports.connections.pace(address, this.#core.frameGapMs(address));
   }
 
   /** Fires the state machine's timers. After a process pause, first lets pending replies be read. */

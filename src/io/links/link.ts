@@ -89,8 +89,6 @@ export interface Link {
   close(): void;
   /** Sends the queued messages now, instead of at the end of the event loop turn. */
   flush?(): void;
-  /** From now on, holds a small batch of requests until `gapMs` after the previous frame. */
-  pace?(gapMs: number): void;
   /** Destroys the connection at once. `reason` is passed to `onClose`. */
   terminate(reason?: string): void;
   /** Keeps the process alive (the default). */

@@ -24,7 +24,6 @@
 import type { Socket } from "node:net";
 import type WebSocket from "ws";
 import type { Message, Path } from "../../core/messages/message.ts";
-import { STALL_MS } from "../../core/shared/failover-timing.ts";
 import { decodeFrame, encodeFrame, releaseFrame } from "../../wire/codec.ts";
 import type { FrameCost } from "../../wire/field-codecs.ts";
 import { FRAME_ITEMS_MAX, type LinkLimits } from "../../wire/limits.ts";
@@ -34,7 +33,6 @@ import type { Writer } from "../flow-control/partial-frame-limit.ts";
 import type { ReadBarrier } from "../flow-control/read-barrier.ts";
 import type { RoundRobinScheduler } from "../flow-control/round-robin-scheduler.ts";
 import { watchTransfers } from "../flow-control/transfer-progress.ts";
-import { monotonicMs } from "../time/clock.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../time/real-timers.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
 import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
@@ -72,8 +70,6 @@ const FULL_FRAME_MESSAGES = 128;
 /** How long a client delays a small batch of requests at first, and at most, while the node is silent. */
 const BATCH_DELAY_MS_MIN = 1;
 const BATCH_DELAY_MS_MAX = 16;
-/** With a longer gap between frames, a node would seem to have stalled. */
-const GAP_MS_MAX = STALL_MS / 2;
 /** A client delays requests to batch them only if it has sent more than this many since the last reply. */
 const FEW_MESSAGES = 4;
 /** A connection checks its send buffer limit after this many queued messages, and after each large one. */
@@ -137,9 +133,6 @@ export class WebSocketLink implements Link, Writer {
   /** The number of messages sent since the peer's last frame. */
   #unanswered = 0;
   #batchDelayMs = BATCH_DELAY_MS_MIN;
-  #gapMs = 0;
-  /** When the last frame was sent while {@link pace} asked for a gap. */
-  #sentMs = 0;
   #batchTimer: NodeJS.Timeout | undefined;
   #portion = 1;
   /** The size of the largest recent reply to a read, used to predict reply sizes. Decays with each read. */
@@ -219,22 +212,12 @@ export class WebSocketLink implements Link, Writer {
    */
   #scheduleFlush(): void {
     const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
-    const delayMs = Math.max(
-      isBusy && this.#queuedBytes < CHECK_BYTES ? this.#batchDelayMs : 0,
-      this.#gapMs > 0 && this.#queuedBytes < LARGE_FRAME_BYTES
-        ? this.#sentMs + this.#gapMs - monotonicMs()
-        : 0,
-    );
-    if (delayMs >= BATCH_DELAY_MS_MIN && this.#queue.length < BATCH_MESSAGES) {
-      this.#batchTimer ??= setTimeout(this.#onBatchDelay, delayMs);
+    if (isBusy && this.#queuedBytes < CHECK_BYTES && this.#queue.length < BATCH_MESSAGES) {
+      this.#batchTimer ??= setTimeout(this.#onBatchDelay, this.#batchDelayMs);
     } else {
       this.#isFlushDue = true;
       setImmediate(this.#onTurnEnd);
     }
-  }
-
-  pace(gapMs: number): void {
-    this.#gapMs = Math.min(GAP_MS_MAX, gapMs);
   }
 
   readonly #onTurnEnd = (): void => this.flush();
@@ -283,7 +266,6 @@ export class WebSocketLink implements Link, Writer {
     this.#queuedBytes = 0;
     this.#queuedItems = 0;
     this.#unanswered += queue.length;
-    if (this.#gapMs > 0) this.#sentMs = monotonicMs();
     if (fits) this.#sendFrame(queue);
     else this.#sendInParts(queue, bytesMax);
     this.#noteUnread();

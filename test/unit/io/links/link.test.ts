@@ -576,23 +576,6 @@ describe("a link", () => {
     await vi.waitFor(() => expect(acceptor.ends[0]!.messages).toHaveLength(100));
   });
 
-  test("of a client leaves the gap that pace asks for between small frames", async () => {
-    const acceptor = await startAcceptor();
-    const near = await dial(acceptor.address);
-    const sent = vi.spyOn(Socket.prototype, "write");
-    onTestFinished(() => sent.mockRestore());
-
-    near.link!.pace!(30);
-    const startMs = performance.now();
-    for (let id = 0; id < 50; id++) {
-      near.link!.send(get(id));
-      await sleep(1);
-    }
-
-    expect(sent.mock.calls.length).toBeLessThanOrEqual(2 + (performance.now() - startMs) / 20);
-    await vi.waitFor(() => expect(acceptor.ends[0]!.messages).toHaveLength(50));
-  });
-
   test("splits a turn that is too large for one frame, in order", async () => {
     const limits = resolveLinkLimits();
     const small = { ...limits, frameBytesMax: { ...limits.frameBytesMax, client: 10_000 } };
