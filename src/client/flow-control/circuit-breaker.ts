@@ -20,11 +20,16 @@ export class CircuitBreaker {
     return this.#needsProbe && (isProbeInFlight || nowMs < this.#failedMs + this.#openMs);
   }
 
+  /** Whether a failure of this request would be a repeated one. */
+  wouldOpen(sentMs: number, nowMs: number): boolean {
+    const closedMs = this.#failedMs + this.#openMs;
+    return sentMs >= closedMs && nowMs < closedMs + RESET_MS;
+  }
+
   /** Ignores a request that was sent before the last failure, or while the breaker was open. */
   failed(sentMs: number, nowMs: number): void {
-    const closedMs = this.#failedMs + this.#openMs;
-    if (sentMs < closedMs) return;
-    this.#needsProbe = nowMs < closedMs + RESET_MS;
+    if (sentMs < this.#failedMs + this.#openMs) return;
+    this.#needsProbe = this.wouldOpen(sentMs, nowMs);
     this.#openMs = this.#needsProbe ? Math.min(OPEN_MS_MAX, Math.max(OPEN_MS_MIN, 2 * this.#openMs)) : 0;
     this.#failedMs = nowMs;
   }

@@ -30,6 +30,7 @@ import {
   requestBytes,
 } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
+import { leavesQueueTooLate } from "../flow-control/load-shedding.ts";
 import type { CallRequest, ClientEffect, GetOptions, TroubleCounts } from "../state-machine-types.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
 import { FastPathWrite } from "./fast-path-write.ts";
@@ -62,8 +63,8 @@ export interface AttemptsParts {
   readonly table: IdTable<Attempt | ReadGroup | FastPathWrite>;
   /** Creates a separate call for a read that was sent in a group. */
   makeCall(callId: number, request: CallRequest, times: ReadTimes): Call;
-  /** Fails a queued call if it has too little time left. Returns whether it did. */
-  maybeShed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): boolean;
+  /** Fails a queued call with ERR_OVERLOADED. */
+  shed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): void;
   /** Tries to send a queued write straight to all replicas (the fast path). Returns whether it did. */
   sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean;
 }
@@ -143,15 +144,12 @@ export class Attempts {
 
   /** A retried write needs several rounds of Paxos. If it expired between them, it would repeat all. */
   #attemptMsMin(call: Call, link: NodeLink, now: Now): number {
-    const { links, router } = this.#parts;
     const hasExpired = call.expiredAt === link;
     if (call.request.kind !== "write" || this.#isAsync(call) || isCommit(call.request))
       return hasExpired ? PATIENCE_MS : 0;
-    // A shorter call would end before the client gives up a silent connection.
-    if (router.areTwoLeft && call.allowedMs > 2 * PATIENCE_MS) return CALL_TIMEOUT_MS;
     if (call.attemptCount === 0 && !hasExpired) return 0;
     const calmMs = hasExpired ? PATIENCE_MS : Math.min(PATIENCE_MS, (call.deadlineMs - now.monoMs) / 2);
-    return Math.max(calmMs, Math.min(CALL_TIMEOUT_MS, CONTENDED_ROUNDS * links.commonPeakMs));
+    return Math.max(calmMs, Math.min(CALL_TIMEOUT_MS, CONTENDED_ROUNDS * this.#parts.links.commonPeakMs));
   }
 
   #isAsync({ request }: Call): boolean {
@@ -330,8 +328,8 @@ export class Attempts {
       const call = link.queue.next as Call;
       if (!link.hasRoom(link.weightOf(call.request))) return;
       link.queue.delete(call);
-      if (this.#parts.maybeShed(call, link, now, out)) continue;
-      if (!this.#parts.sendDirect(call, now, out)) this.send(call, link, now, out);
+      if (leavesQueueTooLate(call, link, now.monoMs)) this.#parts.shed(call, link, now, out);
+      else if (!this.#parts.sendDirect(call, now, out)) this.send(call, link, now, out);
     }
   }
 

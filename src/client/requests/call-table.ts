@@ -75,7 +75,7 @@ export class CallTable {
       table,
       makeCall,
       sendDirect,
-      maybeShed: (call, link, at, out) => this.retryPolicy.maybeShed(call, link, at, out),
+      shed: (call, link, at, out) => this.retryPolicy.shed(call, link, at, out),
     });
     const direct = new FastPathWrites({
       ...{ counts, clientId, view, links, table, bytesMax: timing.directBytesMax },

@@ -26,14 +26,7 @@ import { type Attempts, COMMIT_MS, isCommit, isConditionalWrite } from "./attemp
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { FallbackReason, FastPathWrites } from "./fast-path-writes.ts";
 import { OutageFailFast } from "./outage-fail-fast.ts";
-import {
-  BACKLOG_CALLS_MIN,
-  judgeOverdue,
-  type OverdueAttempt,
-  RECHECK_MS,
-  recheckMs,
-  silentAmong,
-} from "./overdue-attempts.ts";
+import { judgeOverdue, type OverdueAttempt, RECHECK_MS, recheckMs } from "./overdue-attempts.ts";
 import { PublishOrder } from "./publish-order.ts";
 import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
@@ -85,17 +78,9 @@ export class RetryPolicy {
     else this.#attempt(call, now, out);
   }
 
-  /**
-   * Fails a call that leaves its queue too late for a likely answer, if a later call can use its place. The
-   * calls of one burst are equally late, so all are sent.
-   */
-  maybeShed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): boolean {
-    if (link.inFlight + link.queue.size < BACKLOG_CALLS_MIN) return false;
-    const neededMs = Math.min(2 * link.meanLatency.ms, call.allowedMs / 2);
-    if (call.neverShed || call.isUnanswered || now.monoMs + neededMs < call.deadlineMs) return false;
-    if ((link.queue.newest ?? call).queuedAfter === call.queuedAfter) return false;
+  /** Fails a call that load shedding has picked. */
+  shed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): void {
     this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);
-    return true;
   }
 
   /** Retries a failed fast-path write (one sent straight to all replicas) through a coordinator node. */
@@ -138,7 +123,7 @@ export class RetryPolicy {
     if (mayQueue && !link.hasRoom(link.weightOf(call.request))) {
       const mayBeShed = call.phase === "waiting" && !call.neverShed;
       if (mayBeShed && this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)) {
-        this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);
+        this.shed(call, link, now, out);
         return;
       }
       call.phase = "queued";
@@ -225,32 +210,22 @@ export class RetryPolicy {
       this.#arm(call, now.monoMs + WAKE_MS_MAX);
       return;
     }
-    const overdue = {
-      link,
-      sentMs,
-      deadlineMs: call.deadlineMs,
-      isNodeAtFault: isFaultOfNode(attempt),
-      isCoordinatedWrite: call.request.kind === "write",
-    };
-    const mayBeCommitting = isCommit(call.request) && now.monoMs < call.attemptEndsMs + COMMIT_MS;
-    if (mayBeCommitting ? this.#maybeAbortCommit(now) : this.maybeGiveUp(overdue, now, out))
-      this.#attempt(call, now, out);
+    const { deadlineMs, request } = call;
+    const mayBeCommitting = isCommit(request) && now.monoMs < call.attemptEndsMs + COMMIT_MS;
+    const kind = mayBeCommitting ? "commit" : request.kind === "write" ? "write" : "other";
+    const overdue = { link, sentMs, deadlineMs, kind, isNodeAtFault: isFaultOfNode(attempt) } as const;
+    if (this.maybeGiveUp(overdue, now, out)) this.#attempt(call, now, out);
     else this.#arm(call, recheckMs(link, now.monoMs));
   }
 
-  /** A retry aborts a running commit, so only a silent node justifies one. The SDK then runs it again. */
-  #maybeAbortCommit(now: Now): boolean {
-    const silent = silentAmong(this.#links.up, now.monoMs);
-    for (const link of silent) link.isResponsive = false;
-    return silent.length > 0 && this.#parts.budget.take(now.monoMs);
-  }
-
-  /** Returns whether the attempt's call is to fail over, and has paid for that from the retry budget. */
+  /** Carries out the failover table. Returns whether the call is to fail over, and has paid for that. */
   maybeGiveUp(overdue: OverdueAttempt, now: Now, out: ClientEffect[]): boolean {
     const { link, sentMs } = overdue;
-    const cluster = { links: this.#links.up, areTwoLeft: this.#parts.router.areTwoLeft };
-    if (judgeOverdue(overdue, cluster, now.monoMs) === "wait") return false;
-    if (!link.isResponsive || link.isEjected(now.monoMs)) {
+    const { action, silent = [], isBlamed } = judgeOverdue(overdue, this.#links.up, now.monoMs);
+    for (const each of silent) each.isResponsive = false;
+    if (isBlamed) link.circuitBreaker.failed(sentMs, now.monoMs);
+    if (action === "wait") return false;
+    if (link.isAvoided(now.monoMs)) {
       for (const queued of link.queue.takeAll() as readonly Call[]) this.#attempt(queued, now, out);
     }
     if (!this.#parts.budget.take(now.monoMs)) return false;

@@ -39,16 +39,6 @@ export class Router {
     this.#distanceOf = distanceOf;
   }
 
-  /**
-   * Whether two of three nodes are left. Each needs the other for a quorum, so a failover gains little. That
-   * does not hold while the ring changes: in a scale-down, one of them may go on alone.
-   */
-  get areTwoLeft(): boolean {
-    if (this.#links.up.length !== 2) return false;
-    const { members } = this.#view;
-    return members.length === 3 && members.every(({ ringState }) => ringState === "active");
-  }
-
   /** Returns the preferred node that the call has not tried in this round. Usually allocates nothing. */
   pick(call: Call, nowMs: number): NodeLink | undefined {
     if (call.target !== "") {
@@ -88,7 +78,7 @@ export class Router {
     for (const id of list) {
       const link = this.#linkTo(id, nowMs);
       if (link?.phase !== "up") continue;
-      return this.#view.isHealthy(id) && link.isResponsive && !link.isEjected(nowMs) ? link : undefined;
+      return this.#view.isHealthy(id) && !link.isAvoided(nowMs) ? link : undefined;
     }
     return undefined;
   }
@@ -146,7 +136,7 @@ export class Router {
     const links: NodeLink[] = [];
     for (const id of list) {
       const link = this.#linkTo(id, nowMs);
-      if (link?.phase !== "up" || !link.isResponsive || link.isEjected(nowMs)) continue;
+      if (link?.phase !== "up" || link.isAvoided(nowMs)) continue;
       if (this.#view.isHealthy(id) && call?.hasTried(link) !== true) links.push(link);
     }
     if (links.length < 2) return links[0];
@@ -167,7 +157,7 @@ export class Router {
     for (let step = 0; step < up.length; step++) {
       const link = up[(call.slot + step) % up.length];
       if (link === undefined || !isOther(link) || call.hasTried(link)) continue;
-      if (link.isResponsive && !link.isEjected(nowMs)) return link;
+      if (!link.isAvoided(nowMs)) return link;
       if (!isAwaiting(call, link)) silent ??= link;
     }
     return silent;

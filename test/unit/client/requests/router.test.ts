@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
 import type { MemberId, Slot } from "../../../../src/base/ids.ts";
 import type { ConnectionPool } from "../../../../src/client/connections/connection-pool.ts";
+import { NodeLink } from "../../../../src/client/connections/node-link.ts";
 import type { TopologyView } from "../../../../src/client/connections/topology-view.ts";
 import { Router } from "../../../../src/client/requests/router.ts";
 
@@ -13,6 +14,7 @@ function routerWith(first: Partial<typeof WELL>): { readonly router: Router; rea
   const states = [{ ...WELL, ...first }, WELL, WELL];
   const links = states.map(({ phase, isResponsive, isEjected }) => ({
     isEjected: () => isEjected,
+    isAvoided: NodeLink.prototype.isAvoided,
     phase,
     isResponsive,
     meanLatency: { ms: 1 },
