@@ -1,4 +1,4 @@
-// Every entry point under Jest with fake timers. resilience.long.test.ts runs this in an installed example.
+// Every entry point under Jest with fake timers. resilience-examples.test.ts runs this in an installed example.
 
 const { once } = require("node:events");
 const { readdirSync } = require("node:fs");

@@ -1,4 +1,4 @@
-// A test file that uses the cluster of a global set-up. resilience.long.test.ts runs it in Jest and Vitest.
+// A test file that uses the cluster of a global set-up. resilience-examples.test.ts runs it in Jest and Vitest.
 
 const { Redis } = require("ioredis");
 const { createCache } = require("ringhold");

@@ -1,4 +1,4 @@
-// The real cluster of `npm test`. availability.long.test.ts has more faults, load and the default timeout.
+// The real cluster of `npm test`. ../availability has more faults, load and the default timeout.
 
 import { expect, test } from "vitest";
 import { startCluster } from "../../../src/testing/index.ts";

@@ -90,7 +90,7 @@ describe("Cache on real nodes", () => {
     expect(await cache.get("a")).toBeUndefined();
   });
 
-  // resilience.long.test.ts restarts all nodes in turn, as real processes.
+  // resilience.test.ts restarts all nodes in turn, as real processes.
   test("Cache goes on while a node stops and comes back", async () => {
     const cluster = await startCluster(3);
     const cache = await connectTo(cluster);

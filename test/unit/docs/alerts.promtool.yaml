@@ -1,4 +1,4 @@
-# For `promtool test rules`; prometheus.test.ts runs it where promtool is installed.
+# For `promtool test rules`; metric-writer.test.ts runs it where promtool is installed.
 rule_files: [../../cluster/deploy/alerts.yaml]
 evaluation_interval: 15s
 tests:

@@ -1,5 +1,5 @@
 // `createCache` in real processes: the local cache, a client, and the start of an embedded node. Restarts,
-// reloads and shutdowns are in create-cache.long.test.ts.
+// reloads and shutdowns are in sequential/create-cache.test.ts.
 // @module-tag linux
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
