@@ -3,6 +3,7 @@
 // Each table is written as soon as it is measured, and one that fails does not stop the others.
 // `report/method.ts` describes the method. Run with `npm run bench -- report --help`.
 
+import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
@@ -21,19 +22,24 @@ const HELP = `Usage: npm run bench -- report [options]
   --only A,B   any of ${TABLE_NAMES.join(", ")} (default all)
   --share X    fraction of the production workloads' published rates, such as 0.5 (default 1)
   --dry-run    prints the tables, and writes nothing
-  --trial      a dry run of one short round, whose figures mean nothing
+  --trial      a dry run of one short, light round, whose figures mean nothing
+  --write      writes the pages even in a trial, to check their layout
 
 Needs Linux, an idle machine, Valkey 9.1 or later, and for express \`test/system/adapters/run.sh --install\`.
+The pages name the commit of the last run, so use --only on the code of their other tables.
 Exits with 1 if a table or a run could not be measured. Failed calls are results, and do not count.
 `;
 
 const OPTIONS = {
   only: { type: "string", default: TABLE_NAMES.join() },
-  share: { type: "string", default: "1" },
+  share: { type: "string" },
   "dry-run": { type: "boolean", default: false },
   trial: { type: "boolean", default: false },
+  write: { type: "boolean", default: false },
   help: { type: "boolean", default: false },
 } as const;
+
+const PAGES = { tables: "docs/performance.md", summary: "README.md" } as const;
 
 interface Settings {
   readonly names: readonly TableName[];
@@ -49,9 +55,11 @@ function readSettings(args: readonly string[]): Settings | undefined {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
   if (values.help) return undefined;
   const names = values.only.split(",").map((name) => oneOf("only", name.trim(), TABLE_NAMES));
-  const method = { ...(values.trial ? TRIAL : FULL), share: parsePositive("share", values.share) };
+  const usual = values.trial ? TRIAL : FULL;
+  const method = { ...usual, share: parsePositive("share", values.share ?? `${usual.share}`) };
   if (names.includes("express")) requireLibraries();
-  return { names, method, setup: describeSetup(), isDryRun: values.trial || values["dry-run"] };
+  const isDryRun = values["dry-run"] || (values.trial && !values.write);
+  return { names, method, setup: describeSetup(), isDryRun };
 }
 
 function describeSetup(): string {
@@ -63,7 +71,15 @@ function describeSetup(): string {
   );
   const machine = `${availableParallelism()} cores of ${cpus()[0]?.model.trim()}`;
   const date = new Date().toISOString().slice(0, 10);
-  return `Ringhold ${version}, Node.js ${process.versions.node} and ${title} on ${machine}, ${date}.`;
+  return `Ringhold ${version} (${describeCommit()}), Node.js ${process.versions.node} and ${title} on ${machine}, ${date}.`;
+}
+
+/** Changes to the pages do not count, because an earlier run writes them. */
+function describeCommit(): string {
+  const git = (...args: string[]): string =>
+    execFileSync("git", args, { cwd: packageFolder(), encoding: "utf8" }).trim();
+  const changes = git("status", "--porcelain", "--", ...Object.values(PAGES).map((page) => `:!${page}`));
+  return `commit ${git("rev-parse", "--short=8", "HEAD")}${changes === "" ? "" : " with uncommitted changes"}`;
 }
 
 async function run({ names, method, setup, isDryRun }: Settings): Promise<void> {
@@ -75,7 +91,7 @@ async function run({ names, method, setup, isDryRun }: Settings): Promise<void> 
     try {
       const { table, isComplete } = await measureInProcess(name, method);
       console.log(`\n${renderMarkdown(table)}\n`);
-      if (table.summary !== undefined) console.log(table.summary.join(" | "));
+      for (const row of table.summary ?? []) console.log(row.join(" | "));
       if (!isComplete) failed.add(name);
       if (!isDryRun) write(name, table, setup);
     } catch (error) {
@@ -95,6 +111,6 @@ function write(name: TableName, table: Table, setup: string): void {
     writeFileSync(path, withBlock(change(readFileSync(path, "utf8")), { name: "setup", text: setup }));
   };
   const { summary } = table;
-  edit("docs/performance.md", (page) => withBlock(page, { name, text: renderMarkdown(table) }));
-  if (summary !== undefined) edit("README.md", (page) => withSummary(page, summary));
+  edit(PAGES.tables, (page) => withBlock(page, { name, text: renderMarkdown(table) }));
+  if (summary !== undefined) edit(PAGES.summary, (page) => withSummary(page, summary));
 }

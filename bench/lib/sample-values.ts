@@ -1,16 +1,5 @@
 // The values that benchmarks store and encode.
 
-import { generateDocuments } from "./documents.ts";
-
-export type Operation = "get" | "set" | "increment";
-
-export interface Workload {
-  readonly operation: Operation;
-  /** With `documents`, the sets take turns with several kinds of JSON documents. */
-  readonly value: keyof typeof VALUES | "documents";
-  readonly callers: number;
-}
-
 function product(id: number): object {
   return {
     id,
@@ -31,7 +20,3 @@ export const VALUES = {
   rows: Array.from({ length: 300 }, (_, id) => product(id)),
   page: '<div class="row"><a href="/p/1">Größe</a></div>'.repeat(2_100),
 } as const;
-
-export function valuesOf({ value }: Workload): readonly unknown[] {
-  return value === "documents" ? Object.values(generateDocuments()) : [VALUES[value]];
-}

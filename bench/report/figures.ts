@@ -31,3 +31,27 @@ export function spread<Result>(runs: Runs<Result>, read: Read<Result>): string {
 export function eachRound<Result>(runs: Runs<Result>, read: Read<Result>): string {
   return runs.map((run) => (run === undefined ? "aborted" : formatCount(read(run)))).join(" / ");
 }
+
+/** Returns the medians of the processor time in the application and in the servers: `28 + 20`. */
+export function formatCost<Result>(
+  runs: Runs<Result>,
+  read: (result: Result) => readonly [app: number, servers: number],
+): string {
+  if (runs.every((run) => run === undefined)) return "aborted";
+  return ([0, 1] as const)
+    .map((part) => formatFigure(median(figuresOf(runs, (run) => read(run)[part]))))
+    .join(" + ");
+}
+
+/** Returns the total of one figure of the completed runs. */
+export function totalOf<Result>(runs: Runs<Result>, read: Read<Result>): number {
+  return figuresOf(runs, read).reduce((total, figure) => total + figure, 0);
+}
+
+/** Returns the failed calls of every round, and the median number of calls: `0 / 3 / 0 of 14,000`. */
+export function failedOf(runs: Runs<Readonly<Record<"failed" | "calls", number>>>): string {
+  const calls = figuresOf(runs, (run) => run.calls);
+  return calls.length === 0
+    ? "aborted"
+    : `${eachRound(runs, (run) => run.failed)} of ${formatFigure(median(calls))}`;
+}

@@ -1,6 +1,7 @@
 // Puts tables into Markdown pages, between the comments `<!-- report:NAME -->` and `<!-- /report:NAME -->`.
 
-import type { SummaryRow, Table } from "./table.ts";
+import { SUMMARY_HEAD, SUMMARY_LABELS, SUMMARY_NOTE, type SummaryRow } from "./summary.ts";
+import type { Table } from "./table.ts";
 
 /** Returns the table with its note. */
 export function renderMarkdown({ head, rows, note }: Table): string {
@@ -13,13 +14,14 @@ export function withBlock(page: string, { name, text }: Readonly<Record<"name" |
   return editBlock(page, name, () => text);
 }
 
-/** Returns the page with one row of its summary replaced. @throws {Error} if no row has that label */
-export function withSummary(page: string, row: SummaryRow): string {
+/** Returns the page with these rows in its summary. The rows of other tables stay, and outdated ones go. */
+export function withSummary(page: string, rows: readonly SummaryRow[]): string {
   return editBlock(page, "summary", (text) => {
-    const lines = text.split("\n");
-    const index = lines.findIndex((line) => line.startsWith(renderRow([row[0]])));
-    if (index < 0) throw new Error(`The summary has no row "${row[0]}"`);
-    return lines.with(index, renderRow(row)).join("\n");
+    const lines = [...rows.map(renderRow), ...text.split("\n")];
+    const newest = Object.values(SUMMARY_LABELS).flatMap(
+      (label) => lines.find((line) => line.startsWith(renderRow([label]))) ?? [],
+    );
+    return [renderMarkdown({ head: SUMMARY_HEAD, rows: [] }), ...newest, "", SUMMARY_NOTE].join("\n");
   });
 }
 

@@ -1,6 +1,8 @@
 // The method of the report: Ringhold and Valkey take turns, so that both see the same machine, whose speed
 // can change within seconds. Every run is printed. None is repeated or left out for its result.
 
+import { PORT_MODES, PORT_TITLES } from "../lib/redis-port.ts";
+
 export interface Method {
   readonly rounds: number;
   /** Multiplies durations and numbers of keys. */
@@ -10,42 +12,55 @@ export interface Method {
 }
 
 export const FULL: Method = { rounds: 3, scale: 1, share: 1 };
-export const TRIAL: Method = { rounds: 1, scale: 0.05, share: 1 };
+export const TRIAL: Method = { rounds: 1, scale: 0.05, share: 0.05 };
 
-export const SIDES = ["Ringhold", "Valkey"] as const;
+/** `Ringhold` is its SDK. At the Redis port, Valkey's clients connect to one of the nodes. */
+export const OWN_SIDES = ["Ringhold", ...PORT_MODES] as const;
+export type OwnSide = (typeof OWN_SIDES)[number];
+export const SIDES = [...OWN_SIDES, "Valkey"] as const;
 export type Side = (typeof SIDES)[number];
+export const MAIN_SIDES = ["Ringhold", "Valkey"] as const;
+export type MainSide = (typeof MAIN_SIDES)[number];
+
+export const SIDE_TITLES: Readonly<Record<Side, string>> = {
+  Ringhold: "Ringhold",
+  ...PORT_TITLES,
+  Valkey: "Valkey",
+};
 
 /** A side's result in each round; `undefined` where the run was aborted by an error. */
 export type Runs<Result> = readonly (Result | undefined)[];
 
 /** Measures each side once in every round. A run that throws sets the exit code, and the others go on. */
-export function alternate<Result>(
-  title: string,
-  rounds: number,
-  measure: (side: Side) => Promise<Result>,
-): Promise<Record<Side, Runs<Result>>> {
-  return alternateAmong(SIDES, { title, rounds }, measure);
-}
-
-/** Like {@link alternate}, for any list of sides. */
-export async function alternateAmong<Name extends string, Result>(
+export function alternate<Name extends Side, Result>(
   sides: readonly Name[],
   { title, rounds }: { readonly title: string; readonly rounds: number },
   measure: (side: Name) => Promise<Result>,
-): Promise<Record<Name, Runs<Result>>> {
-  const runs = {} as Record<Name, Runs<Result>>;
-  for (let round = 1; round <= rounds; round++) {
-    for (const side of sides) {
-      const result = await measure(side).catch((error: unknown) => {
-        console.error(error);
-        process.exitCode = 1;
-        return undefined;
-      });
-      runs[side] = [...(runs[side] ?? []), result];
-      console.log(`${title}, round ${round}, ${side}: ${JSON.stringify(result, shorten) ?? "aborted"}`);
-    }
+): Promise<Record<Side, Runs<Result>>> {
+  return runInOrder(Array.from({ length: rounds }, () => sides).flat(), title, measure);
+}
+
+/** Like {@link alternate}, with one run for each entry of `order`. A side that is not in it has no runs. */
+export async function runInOrder<Name extends Side, Result>(
+  order: readonly Name[],
+  title: string,
+  measure: (side: Name) => Promise<Result>,
+): Promise<Record<Side, Runs<Result>>> {
+  const runs = noRuns<Result>();
+  for (const side of order) {
+    const result = await measure(side).catch((error: unknown) => {
+      console.error(error);
+      process.exitCode = 1;
+      return undefined;
+    });
+    const round = runs[side].push(result);
+    console.log(`${title}, round ${round}, ${side}: ${JSON.stringify(result, shorten) ?? "aborted"}`);
   }
   return runs;
+}
+
+export function noRuns<Result>(): Record<Side, (Result | undefined)[]> {
+  return { Ringhold: [], port: [], "port-unordered": [], Valkey: [] };
 }
 
 function shorten(_key: string, value: unknown): unknown {

@@ -17,6 +17,7 @@ const MODULES: Record<TableName, () => Promise<{ measure(method: Method): Table 
   join: () => import("./tables/join.ts"),
   calls: () => import("./tables/calls.ts"),
   express: () => import("./tables/express.ts"),
+  cold: () => import("./tables/cold.ts"),
   overload: () => import("./tables/overload.ts"),
   memory: () => import("./tables/memory.ts"),
   hits: () => import("./tables/hits.ts"),

@@ -50,6 +50,8 @@ export async function measureFailover(
   servers: Servers,
   options: Traffic & {
     readonly client: TargetSpec["client"];
+    /** Whether ioredis connects to the first server only. @default false */
+    readonly isStandalone?: boolean;
     readonly victim: number;
     readonly watchMs: number;
     /** @default 5000 */
@@ -57,8 +59,8 @@ export async function measureFailover(
   },
 ): Promise<FailoverResult> {
   const { addresses, pids } = servers;
-  const { client, timeoutMs = 5_000 } = options;
-  const target = await openTarget({ client, addresses, pids, timeoutMs });
+  const { client, isStandalone = false, timeoutMs = 5_000 } = options;
+  const target = await openTarget({ client, isStandalone, addresses, pids, timeoutMs });
   const load = new Load(target, options);
   const paced = new PacedLoad(options, (dueMs, index) => load.call(index, dueMs));
   await sleep(WARM_UP_MS);

@@ -3,7 +3,8 @@
 
 import { createRequire } from "node:module";
 import type { connect } from "../../../src/index.ts";
-import { type Operation, valuesOf, type Workload } from "../../lib/sample-values.ts";
+import { generateDocuments } from "../../lib/documents.ts";
+import { VALUES } from "../../lib/sample-values.ts";
 
 const require = createRequire(import.meta.url);
 const TTL_SECONDS = 600;
@@ -17,40 +18,42 @@ const CLIENT_SIDE_CACHE = {
   clientSideCache: { ttl: 0, maxEntries: 0, evictPolicy: "LRU" },
 } as const;
 
-export type ClientName = keyof typeof RINGHOLD_OPTIONS | "ioredis" | "node-redis+near";
-export interface Calls extends Readonly<Record<Operation, (key: string) => Promise<unknown>>> {
-  close(): unknown;
+export type ClientName = keyof typeof RINGHOLD_OPTIONS | "ioredis" | "ioredis+auto" | "node-redis+near";
+export type Operation = "get" | "set" | "increment";
+export type Calls = Readonly<Record<Operation, (key: string) => Promise<unknown>>>;
+
+export interface Workload {
+  readonly operation: Operation;
+  /** Whether the sets take turns with several kinds of JSON documents, instead of storing a session. */
+  readonly hasDocuments?: boolean;
 }
 
 interface RedisClient {
   get(key: string): Promise<string>;
   set(key: string, value: string, ...options: readonly unknown[]): Promise<unknown>;
   incr(key: string): Promise<number>;
-  disconnect(): unknown;
 }
 
-/** Connects a client. The connection lasts until `close`, or until the process exits. */
+/** Connects a client. The connection lasts until the process exits. */
 export async function openClient(
   name: ClientName,
   addresses: readonly string[],
   workload: Workload,
 ): Promise<Calls> {
-  const values = valuesOf(workload);
+  const values = workload.hasDocuments ? Object.values(generateDocuments()) : [VALUES.session];
   let turn = 0;
   const value = (): unknown => values[turn++ % values.length];
-  const text = (): string => {
-    const next = value();
-    return typeof next === "string" ? next : JSON.stringify(next);
-  };
+  const text = (): string => JSON.stringify(value());
   const url = `redis://${addresses[0]}`;
   switch (name) {
     case "ringhold":
     case "ringhold+async":
     case "ringhold+near":
       return openRinghold(addresses, value, name);
-    case "ioredis": {
+    case "ioredis":
+    case "ioredis+auto": {
       const { Redis }: { Redis: new (url: string, options: object) => RedisClient } = require("ioredis6");
-      const client = new Redis(url, { enableAutoPipelining: workload.callers > 1 });
+      const client = new Redis(url, { enableAutoPipelining: name === "ioredis+auto" });
       return redisCalls(client, (key) => client.set(key, text(), "EX", TTL_SECONDS));
     }
     case "node-redis+near": {
@@ -73,7 +76,6 @@ async function openRinghold(
     get: (key) => cache.get(key),
     set: (key) => cache.set(key, value(), 1_000 * TTL_SECONDS),
     increment: (key) => cache.increment(key, 1, "1m"),
-    close: () => cache.close(),
   };
 }
 
@@ -83,6 +85,5 @@ function redisCalls(client: RedisClient, set: Calls["set"]): Calls {
     get: async (key) => JSON.parse(await client.get(key)),
     set,
     increment: (key) => client.incr(key),
-    close: () => client.disconnect(),
   };
 }

@@ -1,15 +1,13 @@
-// The application of the `express` benchmark. Each request passes express-rate-limit and express-session, and
+// The application of the `express` table. Each request passes express-rate-limit and express-session, and
 // makes three cached queries. Every store is set up as its manual shows.
 
 import type { IncomingMessage } from "node:http";
 import { createRequire } from "node:module";
-import { join } from "node:path";
 import type * as Ringhold from "../../../src/index.ts";
+import { serveParent } from "../child.ts";
 
 export interface ServerPlan {
   readonly port: number;
-  /** The folder of the built Ringhold package. */
-  readonly build: string;
   /** The Redis server to use. Without one, the environment tells `createCache` where the cache is. */
   readonly redisAddress?: string | undefined;
   readonly isNear?: boolean;
@@ -32,7 +30,7 @@ interface Response {
 
 const plan = JSON.parse(process.argv[2]!) as ServerPlan;
 // NODE_PATH has the libraries.
-const require = createRequire(join(plan.build, "package.json"));
+const require = createRequire(import.meta.url);
 
 async function query(key: string): Promise<readonly object[]> {
   return Array.from({ length: 20 }, (_, id) => ({
@@ -64,21 +62,12 @@ async function openRedis(address: string): Promise<Stores> {
 async function openRinghold(): Promise<Stores> {
   const { createCache } = require("ringhold") as typeof Ringhold;
   const cache = await createCache();
-  const queries = plan.isNear ? await nearView(cache) : cache;
+  const queries = plan.isNear ? cache.view("query:", { near: true }) : cache;
   return {
     sessions: new (require("ringhold/express-session").RingholdStore)({ cache, pinned: true }),
     limits: new (require("ringhold/rate-limit").RateLimitStore)({ cache }),
     cached: (key) => queries.getOrSet(key, () => query(key), "10m"),
   };
-}
-
-async function nearView(cache: Ringhold.Cache): Promise<Ringhold.Cache> {
-  try {
-    return cache.view("query:", { near: true });
-  } catch {
-    // A `--baseline` of release 0.4.0 needs a second client to keep sessions out of the near cache.
-    return require("ringhold").createCache({ near: true });
-  }
 }
 
 const { sessions, limits, cached } = await (plan.redisAddress
@@ -113,5 +102,4 @@ require("express")()
     const list = await cached(`list:${Number(id) % 20}`);
     response.json([session.user.id, menu.length, list.length, await cached(`product:${id}`)]);
   })
-  .listen(plan.port, "127.0.0.1", () => process.send?.("listening"));
-process.on("disconnect", () => process.exit());
+  .listen(plan.port, "127.0.0.1", () => serveParent());

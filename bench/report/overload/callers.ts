@@ -4,14 +4,13 @@
 // In an open loop, calls start on schedule even if earlier ones are unanswered. A call is timed from its
 // scheduled start.
 
-import { fork } from "node:child_process";
-import { once } from "node:events";
 import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Histogram } from "../../../src/base/structures/histogram.ts";
 import { CacheError, connect } from "../../../src/index.ts";
 import { TIMEOUT_MS } from "../../lib/timeout.ts";
+import { type Child, serveParent, startChild } from "../child.ts";
 import { keepTo } from "./cores.ts";
 
 /**
@@ -46,31 +45,16 @@ const KEYS = 20_000;
 const VALUE = "abcdefghij".repeat(10);
 const BURST = 64;
 
-/** A handle on a child process that generates load. */
-export interface Callers {
-  run(phase: Phase): Promise<PhaseReport>;
+export type Callers = Child<Phase, PhaseReport>;
+
+interface Task {
+  readonly url: string;
+  /** Whether the process runs on the cores that the servers do not use. */
+  readonly areApart: boolean;
 }
 
-/** Starts a load-generating process. With `areApart`, it runs on the cores that the nodes do not use. */
-export async function startCallers(url: string, areApart: boolean): Promise<Callers> {
-  const child = fork(fileURLToPath(import.meta.url), [url, areApart ? "apart" : "shared"]);
-  const exited = once(child, "exit").then(
-    ([code]) => new Error(`A process of callers ended with ${code}`),
-    (error: unknown) => error,
-  );
-  const next = () =>
-    new Promise<unknown>((resolve, reject) => {
-      child.once("message", resolve);
-      void exited.then(reject);
-    });
-  await next();
-  return {
-    run: async (phase) => {
-      const report = next();
-      if (child.connected) child.send(phase);
-      return (await report) as PhaseReport;
-    },
-  };
+export function startCallers(task: Task): Promise<Callers> {
+  return startChild(new URL(import.meta.url), task);
 }
 
 class Run {
@@ -170,16 +154,9 @@ async function open(url: string): Promise<Cache> {
   return new Redis(url, { commandTimeout: TIMEOUT_MS, enableAutoPipelining: true });
 }
 
-async function serve(url: string): Promise<void> {
-  const cache = await open(url);
-  process.on("message", (phase: Phase) => {
-    void new Run(cache, phase).run().then((report) => process.send?.(report));
-  });
-  process.on("disconnect", () => process.exit(0));
-  process.send?.("ready");
-}
-
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  if (process.argv[3] === "apart") keepTo("second");
-  await serve(process.argv[2]!);
+  const { url, areApart }: Task = JSON.parse(process.argv[2]!);
+  if (areApart) keepTo("second");
+  const cache = await open(url);
+  serveParent((phase: Phase) => new Run(cache, phase).run());
 }

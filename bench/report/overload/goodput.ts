@@ -2,19 +2,16 @@
 
 import type { Callers, Phase, PhaseReport } from "./callers.ts";
 
-/** Until V8 has optimized the nodes' code, the capacity would be measured too low. */
-const WARM_UP_MS = 12_000;
 const CAPACITY_MS = 2_000;
 /** The numbers of concurrent callers per process that are tried to find the cluster's capacity. */
 const OUTSTANDING = [128, 512, 1_024, 2_048];
 
-/** Warms up the servers, and returns their highest goodput. `scale` multiplies the durations. */
+/** Returns the highest goodput of warm servers. `scale` multiplies the durations. */
 export async function findCapacity(
   callers: readonly Callers[],
   { sets, scale = 1 }: { readonly sets: number; readonly scale?: number },
 ): Promise<number> {
   const ms = scale * CAPACITY_MS;
-  await together(callers, { ms: scale * WARM_UP_MS, callers: 128, sets });
   // More concurrent callers improve batching up to a point, and then only queue. So try several levels, and
   // take the highest throughput as the capacity.
   let capacity = 0;
@@ -35,7 +32,7 @@ export function goodputOf(reports: readonly PhaseReport[], ms: number): number {
 /** Runs a load phase in all caller processes at once, and divides its call rate evenly among them. */
 export async function together(callers: readonly Callers[], phase: Phase): Promise<readonly PhaseReport[]> {
   const share = phase.rate === undefined ? phase : { ...phase, rate: phase.rate / callers.length };
-  return Promise.all(callers.map((each) => each.run(share)));
+  return Promise.all(callers.map((each) => each.ask(share)));
 }
 
 export function sum(reports: readonly PhaseReport[], of: (report: PhaseReport) => number): number {

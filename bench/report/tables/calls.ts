@@ -1,85 +1,96 @@
-// The throughput and processor time of single calls, on three nodes and on one Valkey server.
+// The throughput and processor time of single calls in warm code, on three nodes and on one Valkey server.
 
 import { countOf } from "../../../src/base/text/text-table.ts";
-import { startRedisServers, startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
-import { callBackToBack, type Loop } from "../../lib/call-back-to-back.ts";
-import type { Workload } from "../../lib/sample-values.ts";
-import { type Calls, type ClientName, openClient } from "../calls/clients.ts";
-import { type Comparison, costSummary, costTable } from "../cost-table.ts";
-import { alternate, type Method, SIDES, type Side } from "../method.ts";
-import { SUMMARY_LABELS, type Table } from "../table.ts";
+import type { Servers } from "../../../src/benchmarks/peers/start-servers.ts";
+import { startCaller } from "../calls/caller.ts";
+import type { ClientName, Workload } from "../calls/clients.ts";
+import { type Comparison, compare } from "../comparison.ts";
+import { costSummary, costTable } from "../cost-table.ts";
+import { type Method, OWN_SIDES, type OwnSide } from "../method.ts";
+import { startServers } from "../servers.ts";
+import type { SummaryLabel } from "../summary.ts";
+import type { Table } from "../table.ts";
+import { LONG_STEP_MS, SHORT_STEP_MS } from "../warm-up.ts";
 
-/** Valkey itself has no code to optimize. */
-const WARM_UP_MS = { Ringhold: 4_000, Valkey: 1_000 } as const;
 const TURN_MS = 700;
+/** A lone caller would take minutes to warm up its process, so many callers run first, for this long. */
+const HEAD_START_MS = 2_000;
 
 interface Row extends Workload {
+  readonly callers: number;
   readonly detail?: string;
-  readonly clients?: Readonly<Record<Side, ClientName>>;
+  readonly client?: ClientName;
+  readonly peerClient?: ClientName;
+  readonly isAtPort?: boolean;
+  readonly summary?: SummaryLabel;
 }
 
-const CLIENTS = { Ringhold: "ringhold", Valkey: "ioredis" } as const;
-const MANY = { value: "session", callers: 64 } as const;
-const OPERATIONS = ["get", "set", "increment"] as const;
-/** Many callers come first, because one alone would take minutes to warm up the code. */
-const REMOTE: readonly Row[] = [
-  ...OPERATIONS.map((operation): Row => ({ ...MANY, operation })),
+/** A lone caller follows the many callers that have warmed up the nodes for its operation. */
+const ROWS: readonly Row[] = [
+  { operation: "get", callers: 64, isAtPort: true, summary: "get" },
+  { operation: "get", callers: 1 },
+  { operation: "set", callers: 64, isAtPort: true, summary: "set" },
+  { operation: "set", callers: 1 },
+  { operation: "increment", callers: 64, isAtPort: true, summary: "increment" },
+  { operation: "increment", callers: 1, summary: "loneIncrement" },
+  { operation: "increment", callers: 64, detail: ", `async`", client: "ringhold+async" },
+  { operation: "get", callers: 8, detail: ", documents", hasDocuments: true },
+  { operation: "set", callers: 8, detail: ", documents", hasDocuments: true },
   {
-    ...MANY,
-    operation: "increment",
-    detail: " in `async` mode",
-    clients: { ...CLIENTS, Ringhold: "ringhold+async" },
+    operation: "get",
+    callers: 64,
+    detail: ", near cache",
+    client: "ringhold+near",
+    peerClient: "node-redis+near",
   },
-  ...OPERATIONS.map((operation): Row => ({ operation, value: "session", callers: 1 })),
-  { operation: "get", value: "rows", callers: 8, detail: " of 50 kB" },
-  { operation: "set", value: "rows", callers: 8, detail: " of 50 kB" },
-  { operation: "get", value: "documents", callers: 8, detail: " of JSON documents" },
-  { operation: "set", value: "documents", callers: 8, detail: " of JSON documents" },
 ];
-const NEAR: Row = {
-  ...MANY,
-  operation: "get",
-  detail: " from a near cache",
-  clients: { Ringhold: "ringhold+near", Valkey: "node-redis+near" },
-};
 
-export async function measure({ rounds, scale }: Method): Promise<Table> {
-  const servers = { Ringhold: await startRingholdNodes(3, []), Valkey: await startRedisServers(1) };
-  const compare = async (row: Row): Promise<Comparison> => {
-    const { operation, callers, detail = "", clients = CLIENTS } = row;
-    const warmUp = async (side: Side): Promise<Loop & Pick<Calls, "close">> => {
-      const { addresses, pids } = servers[side];
-      const calls = await openClient(clients[side], addresses, row);
-      const loop = { ms: TURN_MS * scale, callers, pids, make: await prepare(calls, row) };
-      const { failed } = await callBackToBack({ ...loop, ms: WARM_UP_MS[side] * scale });
-      if (failed > 0) console.log(`${side}: ${failed} calls failed in the warm-up`);
-      return { ...loop, close: calls.close };
-    };
-    const loops = { Ringhold: await warmUp("Ringhold"), Valkey: await warmUp("Valkey") };
-    const title = `\`${operation}\`${detail}, ${countOf(callers, "caller")}`;
-    const runs = await alternate(title, rounds, (side) => callBackToBack(loops[side]));
-    for (const side of SIDES) await loops[side].close();
-    return { title, runs };
-  };
-  try {
-    const remote: Comparison[] = [];
-    for (const row of REMOTE) remote.push(await compare(row));
-    return {
-      ...costTable("calls", [...remote, await compare(NEAR)]),
-      summary: costSummary(SUMMARY_LABELS.calls, remote),
-    };
-  } finally {
-    for (const side of SIDES) await servers[side].stop();
-  }
+interface Setup extends Method {
+  readonly side: OwnSide;
+  readonly nodes: Servers;
+  readonly valkey: Servers;
 }
 
-/** Writes the keys that the row reads, and returns its call. A miss counts as a failure. */
-async function prepare(calls: Calls, { operation, value }: Row): Promise<Loop["make"]> {
-  const length = operation === "increment" ? 5_000 : 200;
-  const keys = Array.from({ length }, (_, index) => `${operation}:${value}:${index}`);
-  if (operation === "get") for (const key of keys) await calls.set(key).catch(console.error);
-  return async (index) => {
-    const answer = await calls[operation](keys[index % length]!); // the index is below the length
-    if (operation === "get" && !answer) throw new Error("A stored key is missing");
-  };
+export async function measure(method: Method): Promise<Table> {
+  const comparisons: Comparison[] = [];
+  const valkey = await startServers("Valkey");
+  for (const side of OWN_SIDES) {
+    const nodes = await startServers(side);
+    try {
+      for (const row of ROWS.filter(({ isAtPort }) => isAtPort || side === "Ringhold"))
+        comparisons.push(await compareRow(row, { ...method, side, nodes, valkey }));
+    } finally {
+      await nodes.stop();
+    }
+  }
+  await valkey.stop();
+  const summary = ROWS.flatMap((row) =>
+    row.summary === undefined ? [] : [costSummary(row.summary, titleOf(row), comparisons)],
+  );
+  return { ...costTable("calls", comparisons), summary };
+}
+
+async function compareRow(row: Row, { side, nodes, valkey, rounds, scale }: Setup): Promise<Comparison> {
+  const isLone = row.callers === 1;
+  const { peerClient = isLone ? "ioredis" : "ioredis+auto", client = "ringhold" } = row;
+  const own = await startCaller({ ...row, ...nodes, client: side === "Ringhold" ? client : peerClient });
+  const peer = await startCaller({ ...row, ...valkey, client: peerClient });
+  if (isLone) for (const caller of [peer, own]) await caller.ask({ callers: 64, ms: HEAD_START_MS * scale });
+  const areNodesCold = !isLone && client !== "ringhold+near";
+  const comparison = await compare(
+    { own, peer },
+    {
+      title: titleOf(row),
+      side,
+      rounds,
+      turn: { callers: row.callers, ms: TURN_MS * scale },
+      stepMs: { own: scale * (areNodesCold ? LONG_STEP_MS : SHORT_STEP_MS), peer: scale * SHORT_STEP_MS },
+    },
+  );
+  for (const caller of [own, peer]) await caller.stop();
+  return comparison;
+}
+
+function titleOf({ operation, detail = "", callers }: Row): string {
+  return `\`${operation}\`${detail}, ${countOf(callers, "caller")}`;
 }

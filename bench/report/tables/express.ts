@@ -1,44 +1,47 @@
 // The requests of an Express application, with the SDK's slowest and fastest setup, and at the Redis port.
 
-import { packageFolder } from "../../../src/local/package-folder.ts";
-import type { Turn } from "../../lib/call-back-to-back.ts";
-import { PORT_MODES, PORT_TITLES } from "../../lib/redis-port.ts";
-import { type Comparison, costSummary, costTable } from "../cost-table.ts";
-import { type Application, measure as browse, type Setup, withApplication } from "../express/application.ts";
-import { alternate, type Method } from "../method.ts";
-import { SUMMARY_LABELS, type Table } from "../table.ts";
+import { type Application, type Comparison, compare } from "../comparison.ts";
+import { costSummary, costTable } from "../cost-table.ts";
+import { startApplication } from "../express/application.ts";
+import { type Method, OWN_SIDES, type OwnSide } from "../method.ts";
+import type { Table } from "../table.ts";
+import { LONG_STEP_MS, SHORT_STEP_MS } from "../warm-up.ts";
 
-const WARM_UP_SECONDS = 20;
-const TURN_SECONDS = 1.5;
+const TURN_MS = 1_000;
 
-export async function measure({ rounds, scale }: Method): Promise<Table> {
-  const build = packageFolder();
-  const setups: readonly Setup[] = [
-    { name: "three nodes", kind: "three nodes", build },
-    { name: "local cache with a near cache", kind: "local cache", build, isNear: true },
-    ...PORT_MODES.map((kind) => ({ name: PORT_TITLES[kind], kind, build })),
-  ];
-  const comparisons: Comparison[] = [];
-  await withApplication({ name: "Valkey", kind: "redis", build }, WARM_UP_SECONDS * scale, async (peer) => {
-    for (const setup of setups) {
-      await withApplication(setup, WARM_UP_SECONDS * scale, async (own) => {
-        const runs = await alternate(setup.name, rounds, (side) =>
-          takeTurn(side === "Ringhold" ? own : peer, TURN_SECONDS * scale),
-        );
-        comparisons.push({ title: setup.name, runs });
-      });
-    }
-  });
-  return {
-    ...costTable("requests with", comparisons),
-    summary: costSummary(SUMMARY_LABELS.express, comparisons.slice(0, -PORT_MODES.length)),
-  };
+interface Row {
+  readonly title: string;
+  readonly callers: number;
 }
 
-/** The first turn also has the failed requests of the warm-up. */
-async function takeTurn(application: Application, seconds: number): Promise<Turn> {
-  const { rate, own, servers } = (await browse([application], seconds))[0]!; // one result each
-  const { failed } = application.visitors;
-  application.visitors.failed = 0;
-  return { rate, appMicros: own, serverMicros: servers, failed };
+const BUSY: Row = { title: "three nodes, 64 in flight", callers: 64 };
+const LIGHT: Row = { title: "three nodes, 8 in flight", callers: 8 };
+const LOCAL: Row = { title: "local and near cache, 64 in flight", callers: 64 };
+
+export async function measure({ rounds, scale }: Method): Promise<Table> {
+  const comparisons: Comparison[] = [];
+  const peer = await startApplication("Valkey");
+  const compareRow = async (own: Application, side: OwnSide, row: Row): Promise<void> => {
+    // The light load follows the busy one in the same application, and Valkey's is cold only at first.
+    const stepMs = {
+      own: scale * (row === LIGHT ? SHORT_STEP_MS : LONG_STEP_MS),
+      peer: scale * (comparisons.length === 0 ? LONG_STEP_MS : SHORT_STEP_MS),
+    };
+    const turn = { callers: row.callers, ms: TURN_MS * scale };
+    comparisons.push(await compare({ own, peer }, { title: row.title, side, rounds, turn, stepMs }));
+  };
+  for (const side of OWN_SIDES) {
+    const own = await startApplication(side);
+    await compareRow(own, side, BUSY);
+    if (side === "Ringhold") await compareRow(own, side, LIGHT);
+    await own.stop();
+  }
+  const local = await startApplication("local");
+  await compareRow(local, "Ringhold", LOCAL);
+  for (const application of [local, peer]) await application.stop();
+  const summary = [
+    costSummary("express", BUSY.title, comparisons),
+    costSummary("lightExpress", LIGHT.title, comparisons),
+  ];
+  return { ...costTable("requests", comparisons), summary };
 }

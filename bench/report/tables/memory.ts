@@ -1,41 +1,72 @@
-// The resident memory of one node, empty and for each entry.
+// The resident memory of one node, as a fixed part and the bytes for each further entry. Dividing the growth
+// by the entries would charge them for the JavaScript heap, which grows under any load and then stays.
 
-import { openTarget } from "../../../src/benchmarks/load/clients.ts";
-import { fill } from "../../../src/benchmarks/load/workload.ts";
+import { Redis } from "ioredis6";
+import { keyOf, textOf } from "../../../src/benchmarks/load/workload.ts";
 import { startRedisServers, startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
+import { connect } from "../../../src/index.ts";
 import { residentBytesOf } from "../../../src/io/os/os-process.ts";
-import { TIMEOUT_MS } from "../../lib/timeout.ts";
 import { spread } from "../figures.ts";
-import { alternate, type Method, SIDES, type Side } from "../method.ts";
+import { alternate, MAIN_SIDES, type MainSide, type Method } from "../method.ts";
 import type { Table } from "../table.ts";
 
-type Result = Readonly<Record<"emptyBytes" | "entryBytes", number>>;
+const FIRST_ENTRIES = 1_000_000;
+/** Both indexes grow by doubling, so the stretch is long enough to include that. */
+const FURTHER_ENTRIES = 2_000_000;
+const VALUE = textOf(100);
+const BATCH = 250;
+const BATCHES_IN_FLIGHT = 4;
+
+type Result = Readonly<Record<"emptyBytes" | "fixedBytes" | "entryBytes", number>>;
+
+interface Writer {
+  setMany(entries: Map<string, string>): Promise<unknown>;
+  close(): unknown;
+}
 
 export async function measure({ rounds, scale }: Method): Promise<Table> {
-  const runs = await alternate("memory", rounds, (side) => fillServer(side, 1_000_000 * scale));
+  const runs = await alternate(MAIN_SIDES, { title: "memory", rounds }, (side) => fillServer(side, scale));
   return {
-    head: ["cache", "empty, MB", "bytes for each entry"],
-    rows: SIDES.map((side) => [
+    head: ["cache", "empty, MB", "fixed part, MB", "bytes for each further entry"],
+    rows: MAIN_SIDES.map((side) => [
       side,
       spread(runs[side], (run) => run.emptyBytes / 1e6),
+      spread(runs[side], (run) => run.fixedBytes / 1e6),
       spread(runs[side], (run) => run.entryBytes),
     ]),
   };
 }
 
-async function fillServer(side: Side, keys: number): Promise<Result> {
-  const isOwn = side === "Ringhold";
-  const { addresses, pids, stop } = await (isOwn
+async function fillServer(side: MainSide, scale: number): Promise<Result> {
+  const [first, further] = [FIRST_ENTRIES * scale, FURTHER_ENTRIES * scale];
+  const { addresses, pids, stop } = await (side === "Ringhold"
     ? startRingholdNodes(1, ["--memory", "1gb", "--replicas", "1"])
     : startRedisServers(1));
-  const pid = pids[0]!; // one server was started
+  const writer = await openWriter(side, addresses.join());
+  let entries = 0;
+  const writeUntil = async (count: number): Promise<void> => {
+    while (entries < count)
+      await writer.setMany(
+        new Map(Array.from({ length: BATCH }, () => [keyOf(VALUE.length, entries++), VALUE])),
+      );
+  };
+  const bytesWith = async (count: number): Promise<number> => {
+    await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, () => writeUntil(count)));
+    return residentBytesOf(pids[0]!); // one server was started
+  };
   try {
-    const client = isOwn ? "ringhold" : "ioredis+auto";
-    const target = await openTarget({ client, isStandalone: true, addresses, pids, timeoutMs: TIMEOUT_MS });
-    const emptyBytes = residentBytesOf(pid);
-    await fill(target, { keys, valueBytes: 100 }).finally(() => target.close());
-    return { emptyBytes, entryBytes: (residentBytesOf(pid) - emptyBytes) / keys };
+    const emptyBytes = await bytesWith(0);
+    const firstBytes = await bytesWith(first);
+    const entryBytes = ((await bytesWith(first + further)) - firstBytes) / further;
+    return { emptyBytes, fixedBytes: firstBytes - first * entryBytes, entryBytes };
   } finally {
+    await writer.close();
     await stop();
   }
+}
+
+async function openWriter(side: MainSide, address: string): Promise<Writer> {
+  if (side === "Ringhold") return connect(`ringhold://${address}`);
+  const redis = new Redis(`redis://${address}`);
+  return { setMany: (entries) => redis.mset(entries), close: () => redis.disconnect() };
 }

@@ -1,91 +1,112 @@
-// The six production workloads, from a cold start and through a kill, with the SDK and at the Redis port.
+// The production workloads, from a cold start and through a kill, with the SDK and at the Redis port.
+//
+// A run takes over 20 s, so the SDK has two, and each other side one. `bench/production.ts` can run more.
 
 import { formatCount } from "../../../src/base/text/text-table.ts";
 import { shareOf } from "../../../src/benchmarks/load/mix.ts";
 import { packageFolder } from "../../../src/local/package-folder.ts";
-import { PORT_MODES, PORT_TITLES } from "../../lib/redis-port.ts";
+import { PORT_MODES } from "../../lib/redis-port.ts";
 import { plannedMicros } from "../../production/planned-micros.ts";
 import { PHASES, type Phases, type RunSize, runWorkload } from "../../production/run-workload.ts";
 import { WORKLOADS, type Workload } from "../../production/workloads.ts";
-import { eachRound, figuresOf, spread } from "../figures.ts";
-import { alternateAmong, type Method, type Runs } from "../method.ts";
-import { SUMMARY_LABELS, type SummaryRow, type Table } from "../table.ts";
+import { eachRound, failedOf, formatCost, formatFigure } from "../figures.ts";
+import { type Method, noRuns, type Runs, runInOrder, SIDES, type Side } from "../method.ts";
+import { type SummaryRow, summaryRow } from "../summary.ts";
+import type { Table } from "../table.ts";
 
 const HEAD = [
   "workload",
-  "cache",
   "failed",
+  "at the Redis port",
+  "unordered",
   "p99, ms",
-  "p99 after the kill, ms",
-  "servers, µs",
-  "clients, µs",
+  "after the kill",
+  "Valkey's p99",
+  "µs",
+  "Valkey's µs",
 ];
 
-const SIDES = ["Ringhold", ...PORT_MODES, "Valkey"] as const;
-type Side = (typeof SIDES)[number];
+/** Workload 4 is left out: it is like 29, at half the rate. */
+const NAMES = ["8", "12", "14", "22", "29"] as const;
+const ORDER: readonly Side[] = ["Ringhold", "Valkey", ...PORT_MODES, "Ringhold"];
 
-interface Result {
-  readonly name: string;
-  readonly workload: Workload;
-  readonly runs: Readonly<Record<Side, Runs<Phases>>>;
+interface Run extends Phases {
+  readonly failed: number;
+  /** Approximate, because it is computed from the phases' rates and planned lengths. */
+  readonly calls: number;
 }
 
-export async function measure({ rounds, scale, share }: Method): Promise<Table> {
-  const own: RunSize = { keys: 20_000 * scale, startMs: 13_000 * scale, phaseMs: 3_000 * scale };
-  // Only Valkey's clients need a warm-up, and they would not notice the loss of a replica.
-  const peer: RunSize = { ...own, startMs: 4_000 * scale, killMs: 0 };
-  const results: Result[] = [];
-  for (const [name, published] of Object.entries(WORKLOADS)) {
+type RunsBySide = Readonly<Record<Side, Runs<Run>>>;
+
+export async function measure({ scale, share }: Method): Promise<Table> {
+  const rows: string[][] = [];
+  const all = noRuns<Run>();
+  for (const name of NAMES) {
+    const published = WORKLOADS[name]!; // the name is one of its keys
     const workload = { ...published, rate: published.rate * share };
-    const runs = await alternateAmong(SIDES, { title: `workload ${name}`, rounds }, (side) =>
-      side === "Valkey"
-        ? runWorkload(workload, peer, {})
-        : runWorkload(workload, own, {
-            checkout: packageFolder(),
-            portMode: side === "Ringhold" ? undefined : side,
-          }),
-    );
+    const runs = await runInOrder(ORDER, `workload ${name}`, (side) => run(side, workload, scale));
     const measured = eachRound(runs.Ringhold, ({ steady }) => steady.serverCpuMicros);
     const planned = formatCount(plannedMicros(workload, packageFolder()));
     console.log(`workload ${name}: the nodes took ${measured} µs a call; ringhold plan estimates ${planned}`);
-    results.push({ name, workload, runs });
+    rows.push([`${name}: ${describe(workload)}`, ...cellsOf(runs)]);
+    for (const side of SIDES) all[side].push(...runs[side]);
   }
-  const note = share === 1 ? undefined : `These rates are ${share} of the published ones.`;
-  return { head: HEAD, rows: results.flatMap(rowsOf), note, summary: summarize(results, share) };
+  return { head: HEAD, rows, note: noteOn(all.Valkey, share), summary: summarize(all, share) };
 }
 
-function rowsOf({ name, workload, runs }: Result): string[][] {
-  return SIDES.map((side) => [
-    side === "Ringhold" ? `${name}: ${describe(workload)}` : "",
-    side === "Ringhold" || side === "Valkey" ? side : PORT_TITLES[side],
-    eachRound(runs[side], failedIn),
-    spread(runs[side], ({ steady }) => steady.p99Ms),
-    side === "Valkey" ? "" : spread(runs[side], ({ kill }) => kill.p99Ms),
-    spread(runs[side], ({ steady }) => steady.serverCpuMicros),
-    spread(runs[side], ({ steady }) => steady.clientCpuMicros),
-  ]);
+async function run(side: Side, workload: Workload, scale: number): Promise<Run> {
+  const own: Required<RunSize> = {
+    keys: 20_000 * scale,
+    startMs: 13_000 * scale,
+    phaseMs: 3_000 * scale,
+    killMs: 3_000 * scale,
+  };
+  // Only Valkey's clients need a warm-up, and they would not notice the loss of a replica.
+  const size = side === "Valkey" ? { ...own, startMs: 4_000 * scale, killMs: 0 } : own;
+  const phases = await runWorkload(workload, size, {
+    checkout: side === "Valkey" ? undefined : packageFolder(),
+    portMode: PORT_MODES.find((mode) => mode === side),
+  });
+  const ms = { start: size.startMs, steady: size.phaseMs, kill: size.killMs };
+  const failed = PHASES.reduce((sum, phase) => sum + phases[phase].wrong, 0);
+  const answered = PHASES.reduce(
+    (sum, phase) => sum + (phases[phase].operationsPerSecond * ms[phase]) / 1_000,
+    0,
+  );
+  return { failed, calls: answered + failed, ...phases };
 }
 
-function summarize(results: readonly Result[], share: number): SummaryRow {
-  const all = results
-    .flatMap(({ workload, runs }) =>
-      figuresOf(runs.Ringhold, failedIn).map((failed) => ({ workload, failed })),
-    )
-    .sort((left, right) => left.failed - right.failed);
-  const [best, worst] = [all[0], all.at(-1)];
-  if (best === undefined || worst === undefined) throw new Error("No run of Ringhold was completed");
-  const asGood = all.filter(({ failed }) => failed === best.failed).length;
-  const started = results.flatMap(({ runs }) => runs.Ringhold).length;
-  const rates = share === 1 ? "" : `, at ${share} of the published rates`;
+function cellsOf(runs: RunsBySide): string[] {
+  const cost = ({ steady }: Run): [number, number] => [steady.clientCpuMicros, steady.serverCpuMicros];
   return [
-    SUMMARY_LABELS.production,
-    `${formatCount(best.failed)} (${asGood} of ${started} runs${rates})`,
-    worst.failed === 0 ? "0" : `${formatCount(worst.failed)} (${describe(worst.workload)})`,
+    failedOf(runs.Ringhold),
+    ...PORT_MODES.map((mode) => eachRound(runs[mode], ({ failed }) => failed)),
+    eachRound(runs.Ringhold, ({ steady }) => steady.p99Ms),
+    eachRound(runs.Ringhold, ({ kill }) => kill.p99Ms),
+    eachRound(runs.Valkey, ({ steady }) => steady.p99Ms),
+    formatCost(runs.Ringhold, cost),
+    formatCost(runs.Valkey, cost),
   ];
 }
 
-function failedIn(phases: Phases): number {
-  return PHASES.reduce((sum, phase) => sum + phases[phase].wrong, 0);
+function noteOn(peer: Runs<Run>, share: number): string {
+  const failures = peer.every((run) => run?.failed === 0) ? "none" : eachRound(peer, ({ failed }) => failed);
+  return `Failed on Valkey: ${failures}.${share === 1 ? "" : ` These rates are ${share} of the published ones.`}`;
+}
+
+function summarize(all: RunsBySide, share: number): SummaryRow[] {
+  return [
+    summaryRow("production", all, (runs, side) => {
+      const remark = side === "Valkey" ? " (no kill)" : share === 1 ? "" : ` (at ${share} of the rates)`;
+      return `${runs.filter(({ failed }) => failed === 0).length} of ${runs.length}${remark}`;
+    }),
+    summaryRow("productionWorst", all, (runs) => {
+      const worst = runs.reduce((left, right) =>
+        right.failed / right.calls > left.failed / left.calls ? right : left,
+      );
+      return worst.failed === 0 ? "none" : `${formatCount(worst.failed)} of ${formatFigure(worst.calls)}`;
+    }),
+  ];
 }
 
 function describe({ rate, valueBytes, operation }: Workload): string {

@@ -2,12 +2,14 @@
 
 import { readFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Turn } from "../../../bench/lib/call-back-to-back.ts";
+import type { Comparison, Turn } from "../../../bench/report/comparison.ts";
 import { costSummary, costTable } from "../../../bench/report/cost-table.ts";
-import { eachRound, spread } from "../../../bench/report/figures.ts";
+import { eachRound, failedOf, spread } from "../../../bench/report/figures.ts";
 import { renderMarkdown, withBlock, withSummary } from "../../../bench/report/markdown.ts";
-import { alternate } from "../../../bench/report/method.ts";
-import { SUMMARY_LABELS, TABLE_NAMES } from "../../../bench/report/table.ts";
+import { alternate, MAIN_SIDES, noRuns } from "../../../bench/report/method.ts";
+import { SUMMARY_LABELS, SUMMARY_NOTE } from "../../../bench/report/summary.ts";
+import { TABLE_NAMES } from "../../../bench/report/table.ts";
+import { warmUp } from "../../../bench/report/warm-up.ts";
 
 const block = (name: string, text: string): string =>
   `<!-- report:${name} -->\n${text}\n<!-- /report:${name} -->\n`;
@@ -33,16 +35,19 @@ describe("withBlock", () => {
   );
 });
 
-describe("withSummary", () => {
-  const page = (row: string): string => `| a | outside |\n${block("summary", `| a b | 1 | 2 |\n${row}`)}`;
+test("withSummary replaces rows by their label, keeps those of other tables in order, and drops unknown ones", () => {
+  const { kill, get, set } = SUMMARY_LABELS;
+  const before = block("summary", `| outdated | 1 |\n| ${set} | kept |\n| ${get} | old |`);
 
-  test("replaces only the summary's row with the same label", () => {
-    expect(withSummary(page("| a | | |"), ["a", "3", "4"])).toBe(page("| a | 3 | 4 |"));
-  });
+  const after = withSummary(before, [
+    [get, "new"],
+    [kill, "added"],
+  ]);
 
-  test("refuses an unknown label", () => {
-    expect(() => withSummary(page(""), ["a", "3", "4"])).toThrow('no row "a"');
-  });
+  expect(after).toContain(
+    `---|\n| ${kill} | added |\n| ${get} | new |\n| ${set} | kept |\n\n${SUMMARY_NOTE}\n<!--`,
+  );
+  expect(withSummary(after, [])).toBe(after);
 });
 
 test("the manual has a place for everything that the report writes", () => {
@@ -50,9 +55,7 @@ test("the manual has a place for everything that the report writes", () => {
 
   for (const name of ["setup", ...TABLE_NAMES])
     expect(withBlock(page, { name, text: "NEW" })).toContain("NEW");
-  for (const label of Object.values(SUMMARY_LABELS))
-    expect(withSummary(readme, [label, "NEW", ""])).toContain("NEW");
-  expect(withBlock(readme, { name: "setup", text: "NEW" })).toContain("NEW");
+  for (const name of ["setup", "summary"]) expect(withBlock(readme, { name, text: "NEW" })).toContain("NEW");
 });
 
 test.each([
@@ -68,11 +71,29 @@ test("eachRound shows every round exactly, also an aborted one", () => {
   expect(eachRound([0, 1_204, undefined], Number)).toBe("0 / 1,204 / aborted");
 });
 
+test("failedOf gives the failed calls of every round with their denominator", () => {
+  const runs = [{ failed: 0, calls: 14_010 }, undefined, { failed: 3, calls: 14_002 }];
+
+  expect(failedOf(runs)).toBe("0 / aborted / 3 of 14,000");
+});
+
 describe("A comparison of costs", () => {
   const turn = (rate: number, failed = 0): Turn => ({ rate, failed, appMicros: 10, serverMicros: 20 });
-  const Valkey = [turn(100), turn(400), turn(200)];
-  const slow = { title: "slow", runs: { Ringhold: [turn(50), turn(40, 7), turn(60)], Valkey } };
-  const level = { title: "level", runs: { Ringhold: Valkey, Valkey } };
+  const peer = { runs: [turn(100), turn(400), turn(200)] };
+  const slow: Comparison = {
+    title: "slow",
+    side: "Ringhold",
+    own: { runs: [turn(50), turn(40, 7), turn(60)] },
+    peer,
+  };
+  const warmUp = { isLevel: false, failed: 2, rates: [] };
+  const rising: Comparison = { title: "rising", side: "Ringhold", own: { ...peer, warmUp }, peer };
+  const atPort: Comparison = {
+    title: "rising",
+    side: "port",
+    own: { runs: [turn(10), turn(20), undefined] },
+    peer: { runs: [turn(100), turn(100), turn(100)] },
+  };
 
   test("divides the rates within each round, and lists failed calls", () => {
     expect(costTable("calls", [slow])).toMatchObject({
@@ -81,8 +102,48 @@ describe("A comparison of costs", () => {
     });
   });
 
-  test("is summarized by its best and its worst case", () => {
-    expect(costSummary("calls", [slow, level])).toEqual(["calls", "1.0 (level)", "0.30 (slow)"]);
+  test("adds a column for the Redis port, relative to the turns of Valkey beside it", () => {
+    const { rows } = costTable("calls", [slow, rising, atPort]);
+
+    expect(rows.map((row) => row.at(-1))).toEqual(["", "0.20 (0.10–0.20)"]);
+  });
+
+  test("notes a warm-up that had failed calls or did not end level", () => {
+    const { note } = costTable("calls", [rising]);
+
+    expect(note).toContain("2 in the warm-up of Ringhold (rising)");
+    expect(note).toContain("Not level after the warm-up: Ringhold (rising).");
+  });
+
+  test("is summarized by each side's medians, unless a run was aborted", () => {
+    expect(costSummary("get", "rising", [slow, rising, atPort])).toEqual([
+      SUMMARY_LABELS.get,
+      "200/s, 30 µs (still rising)",
+      "aborted",
+      "",
+      "200/s, 30 µs",
+    ]);
+  });
+});
+
+describe("warmUp", () => {
+  const side = (rateAt: (step: number) => number) => {
+    let step = 0;
+    return async () => ({ rate: rateAt(step++), failed: 1 });
+  };
+
+  test("goes on through a pause of the rise, and keeps a level side busy until the other is level", async () => {
+    const rise = [50, 90, 105, 110, 95, 135, 160, 160, 130, 150, 185, 185, 190, 210];
+
+    const [slow, quick] = await warmUp([side((step) => rise[step] ?? 210), side(() => 500)]);
+
+    expect(slow!.isLevel).toBe(true);
+    expect(slow!.rates.slice(-4)).toEqual([210, 210, 210, 210]);
+    expect(quick!.rates).toHaveLength(slow!.rates.length);
+  });
+
+  test("ends after 28 steps if the rate keeps rising, and counts the failed calls", async () => {
+    expect(await warmUp([side((step) => 100 * 1.1 ** step)])).toMatchObject([{ isLevel: false, failed: 28 }]);
   });
 });
 
@@ -95,10 +156,10 @@ test("alternate goes on after a run that throws, and sets the exit code", async 
   });
   let count = 0;
 
-  const runs = await alternate("a", 2, async () =>
+  const runs = await alternate(MAIN_SIDES, { title: "a", rounds: 2 }, async () =>
     ++count === 2 ? Promise.reject(new Error("No port")) : count,
   );
 
-  expect(runs).toEqual({ Ringhold: [1, 3], Valkey: [undefined, 4] });
+  expect(runs).toEqual({ ...noRuns(), Ringhold: [1, 3], Valkey: [undefined, 4] });
   expect(process.exitCode).toBe(1);
 });

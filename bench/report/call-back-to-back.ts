@@ -2,34 +2,27 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { cpuMicrosOf, ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts";
+import type { Load, Turn } from "./comparison.ts";
 
-export interface Loop {
-  readonly ms: number;
-  readonly callers: number;
+export interface Loop extends Load {
   /** The servers whose processor time is counted. */
   readonly pids: readonly number[];
-  /** Makes one call. `index` counts the calls from 0. */
-  make(index: number): Promise<unknown>;
-}
-
-export interface Turn {
-  /** Successful calls a second. */
-  readonly rate: number;
-  /** Processor time per successful call, in this process and in all servers together. */
-  readonly appMicros: number;
-  readonly serverMicros: number;
-  readonly failed: number;
+  /** The application's process. @default this one */
+  readonly appPid?: number;
+  make(): Promise<unknown>;
 }
 
 /** Makes the calls, and resolves when the last is answered. */
-export async function callBackToBack({ ms, callers, pids, make }: Loop): Promise<Turn> {
-  const [serverMicros, appMicros, startMs] = [cpuMicrosOf(pids), ownCpuMicros(), performance.now()];
+export async function callBackToBack({ ms, callers, pids, appPid, make }: Loop): Promise<Turn> {
+  const appClock = appPid === undefined ? ownCpuMicros : (): number => cpuMicrosOf([appPid]);
+  const [serverMicros, appMicros, startMs] = [cpuMicrosOf(pids), appClock(), performance.now()];
   let made = 0;
   let failed = 0;
   const runCaller = async (): Promise<void> => {
     while (performance.now() - startMs < ms) {
       try {
-        await make(made++);
+        made++;
+        await make();
       } catch {
         failed++;
         // Calls that are rejected at once would block the event loop.
@@ -41,7 +34,7 @@ export async function callBackToBack({ ms, callers, pids, make }: Loop): Promise
   const succeeded = made - failed;
   return {
     rate: (1_000 * succeeded) / (performance.now() - startMs),
-    appMicros: (ownCpuMicros() - appMicros) / succeeded,
+    appMicros: (appClock() - appMicros) / succeeded,
     serverMicros: (cpuMicrosOf(pids) - serverMicros) / succeeded,
     failed,
   };
