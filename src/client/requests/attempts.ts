@@ -144,12 +144,15 @@ export class Attempts {
 
   /** A retried write needs several rounds of Paxos. If it expired between them, it would repeat all. */
   #attemptMsMin(call: Call, link: NodeLink, now: Now): number {
+    const { links, router } = this.#parts;
     const hasExpired = call.expiredAt === link;
     if (call.request.kind !== "write" || this.#isAsync(call) || isCommit(call.request))
       return hasExpired ? PATIENCE_MS : 0;
+    // A shorter call would end before the client gives up a silent connection.
+    if (router.areTwoLeft && call.allowedMs > 2 * PATIENCE_MS) return CALL_TIMEOUT_MS;
     if (call.attemptCount === 0 && !hasExpired) return 0;
     const calmMs = hasExpired ? PATIENCE_MS : Math.min(PATIENCE_MS, (call.deadlineMs - now.monoMs) / 2);
-    return Math.max(calmMs, Math.min(CALL_TIMEOUT_MS, CONTENDED_ROUNDS * this.#parts.links.commonPeakMs));
+    return Math.max(calmMs, Math.min(CALL_TIMEOUT_MS, CONTENDED_ROUNDS * links.commonPeakMs));
   }
 
   #isAsync({ request }: Call): boolean {

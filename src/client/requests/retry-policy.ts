@@ -221,7 +221,8 @@ export class RetryPolicy {
   /** Carries out the failover table. Returns whether the call is to fail over, and has paid for that. */
   maybeGiveUp(overdue: OverdueAttempt, now: Now, out: ClientEffect[]): boolean {
     const { link, sentMs } = overdue;
-    const { action, silent = [], isBlamed } = judgeOverdue(overdue, this.#links.up, now.monoMs);
+    const cluster = { links: this.#links.up, areTwoLeft: this.#parts.router.areTwoLeft };
+    const { action, silent = [], isBlamed } = judgeOverdue(overdue, cluster, now.monoMs);
     for (const each of silent) each.isResponsive = false;
     if (isBlamed) link.circuitBreaker.failed(sentMs, now.monoMs);
     if (action === "wait") return false;

@@ -228,18 +228,40 @@ describe("ClientCore with a write that waits for its key", () => {
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
   });
 
-  test("fails over within 200 ms when one of the last two nodes falls silent", () => {
-    const harness = Harness.connected({ nodes: 3 });
+  test("gives it the whole timeout at one node when two of three nodes are left", () => {
+    const harness = Harness.connected({ nodes: 3, seeds: ["h0:7400", "unused:7400"] });
     const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
     harness.kill(third);
-    harness.advance(5);
-    first.mode = "silent";
+    first.answer = () => 800;
 
     const callId = harness.set("key");
-    harness.advance(200);
+    harness.advance(900);
 
+    expect(nodesAskedFor(harness, "key")).toEqual([first.id]);
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
   });
+
+  test.each([
+    [600, "active", 1_000],
+    [200, "active", 300],
+    [200, "leaving", 1_000],
+  ] as const)(
+    "fails over within %i ms when one of those two nodes is %s and falls silent, with a timeout of %i",
+    (ms, state, timeoutMs) => {
+      const harness = Harness.connected({ nodes: 3 });
+      const [first, , third] = harness.replicasOf("key") as [ScriptedNode, ScriptedNode, ScriptedNode];
+      harness.kill(third);
+      first.ringState = state;
+      harness.pushTopology(first);
+      harness.advance(5);
+      first.mode = "silent";
+
+      const callId = harness.set("key", timeoutMs);
+      harness.advance(ms);
+
+      expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    },
+  );
 });
 
 describe("ClientCore with busy nodes, of which one freezes with a backlog", () => {

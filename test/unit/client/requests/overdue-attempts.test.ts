@@ -21,6 +21,7 @@ interface NodeState {
 interface Situation extends Partial<Pick<OverdueAttempt, "kind" | "isNodeAtFault">> {
   readonly waitedMs: number;
   readonly timeoutMs?: number;
+  readonly areTwoLeft?: boolean;
   readonly node?: NodeState;
   readonly others?: readonly NodeState[];
 }
@@ -41,7 +42,14 @@ function linkOf(state: NodeState, index: number): NodeLink {
 }
 
 /** Judges an attempt at node n0. By default it is a read, and two other nodes are healthy. */
-function judge({ waitedMs, timeoutMs = 1_000, node = {}, others = [{}, {}], ...rest }: Situation) {
+function judge({
+  waitedMs,
+  timeoutMs = 1_000,
+  node = {},
+  others = [{}, {}],
+  areTwoLeft = false,
+  ...rest
+}: Situation) {
   const links = [node, ...others].map(linkOf);
   const sentMs = NOW_MS - waitedMs;
   const attempt = { link: links[0]!, sentMs, deadlineMs: sentMs + timeoutMs, isNodeAtFault: true };
@@ -49,7 +57,7 @@ function judge({ waitedMs, timeoutMs = 1_000, node = {}, others = [{}, {}], ...r
     action,
     silent = [],
     isBlamed,
-  } = judgeOverdue({ ...attempt, kind: "other", ...rest }, links, NOW_MS);
+  } = judgeOverdue({ ...attempt, kind: "other", ...rest }, { links, areTwoLeft }, NOW_MS);
   return { action, silent: silent.map(({ address }) => address), isBlamed: isBlamed === true };
 }
 
@@ -80,6 +88,16 @@ describe("judgeOverdue", () => {
   ])("row 2: avoids a node after %i ms of silence when all nodes take %i ms", (silentMs, latencyMs) => {
     expect(judge(frozenAmong(latencyMs, silentMs - 1))).toMatchObject({ action: "wait", silent: [] });
     expect(judge(frozenAmong(latencyMs, silentMs))).toMatchObject({ action: "failOver", silent: ["n0"] });
+  });
+
+  test("row 2: avoids a node only after 450 ms of silence when two of three are left", () => {
+    const twoLeft = { others: [{}], areTwoLeft: true };
+
+    expect(judge({ ...frozenAmong(2, 449), ...twoLeft }).action).toBe("wait");
+    expect(judge({ ...frozenAmong(2, 450), ...twoLeft })).toMatchObject({
+      action: "failOver",
+      silent: ["n0"],
+    });
   });
 
   test("row 2: avoids a silent node with a backlog when one other node is fast", () => {
