@@ -53,5 +53,5 @@ export function failedOf(runs: Runs<Readonly<Record<"failed" | "calls", number>>
   const calls = figuresOf(runs, (run) => run.calls);
   return calls.length === 0
     ? "aborted"
-    : `${eachRound(runs, (run) => run.failed)} of ${formatFigure(median(calls))}`;
+    : `${eachRound(runs, (run) => run.failed)} of ${formatCount(median(calls))}`;
 }

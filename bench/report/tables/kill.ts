@@ -26,7 +26,7 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
     summary: [
       summaryRow("kill", runs, (results) => {
         const [failed, calls] = [totalOf(results, (run) => run.failed), totalOf(results, (run) => run.calls)];
-        return `${formatCount(failed)} of ${formatFigure(calls)}`;
+        return `${formatCount(failed)} of ${formatCount(calls)}`;
       }),
       summaryRow(
         "killSlowest",

@@ -32,7 +32,7 @@ const ORDER: readonly Side[] = ["Ringhold", "Valkey", ...PORT_MODES, "Ringhold"]
 
 interface Run extends Phases {
   readonly failed: number;
-  /** Approximate, because it is computed from the phases' rates and planned lengths. */
+  /** Rounded to three digits, because it is computed from the phases' rates and planned lengths. */
   readonly calls: number;
 }
 
@@ -73,7 +73,7 @@ async function run(side: Side, workload: Workload, scale: number): Promise<Run> 
     (sum, phase) => sum + (phases[phase].operationsPerSecond * ms[phase]) / 1_000,
     0,
   );
-  return { failed, calls: answered + failed, ...phases };
+  return { failed, calls: Number((answered + failed).toPrecision(3)), ...phases };
 }
 
 function cellsOf(runs: RunsBySide): string[] {

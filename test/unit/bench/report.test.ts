@@ -74,7 +74,7 @@ test("eachRound shows every round exactly, also an aborted one", () => {
 test("failedOf gives the failed calls of every round with their denominator", () => {
   const runs = [{ failed: 0, calls: 14_010 }, undefined, { failed: 3, calls: 14_002 }];
 
-  expect(failedOf(runs)).toBe("0 / aborted / 3 of 14,000");
+  expect(failedOf(runs)).toBe("0 / aborted / 3 of 14,010");
 });
 
 describe("A comparison of costs", () => {
