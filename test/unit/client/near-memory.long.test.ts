@@ -12,9 +12,14 @@ const BYTES_MAX = 1024 * 1024;
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
+/** What earlier test files left in this process can take several collections to go. */
 function heapBytes(): number {
-  collectGarbage();
-  return process.memoryUsage().heapUsed;
+  for (let before = Infinity; ; ) {
+    collectGarbage();
+    const bytes = process.memoryUsage().heapUsed;
+    if (bytes >= before) return bytes;
+    before = bytes;
+  }
 }
 
 test.each<[string, (id: number) => unknown]>([

@@ -1,5 +1,5 @@
 # For `promtool test rules`; metric-writer.test.ts runs it where promtool is installed.
-rule_files: [../../cluster/deploy/alerts.yaml]
+rule_files: [../../../cluster/deploy/alerts.yaml]
 evaluation_interval: 15s
 tests:
   - interval: 1m
