@@ -206,8 +206,10 @@ function createReplica(base: Base, earlier: EvictionComponents & LockComponents)
     if (isPrepared(entry)) transactions.prepared(entry, at);
     if (isPinned(entry) || (store.eviction === "volatile" && entry.expiresAt === 0)) quota.maybeReport(at);
   };
+  const cutoffs = new PendingCutoffs({ ...shared, startedMs: now.monoMs });
   const transactions = new CommitParticipant({
     ...shared,
+    cutoffs,
     requestMsMax,
     call: (request, then, at) => later().coordinator.call(request, then, at),
     restartedMs: () =>
@@ -216,7 +218,6 @@ function createReplica(base: Base, earlier: EvictionComponents & LockComponents)
     repair: (key, at) => later().coordinator.reads.repair(key, at),
   });
   const promises = new PaxosPromises();
-  const cutoffs = new PendingCutoffs({ ...shared, startedMs: now.monoMs });
   const copies = { ...shared, operations, promises, cutoffs, transactions, clockSkewMsMax, onStored };
   const replica = new Replica({ ...copies, onDemand: (slot) => later().copyScheduler.demand(slot) });
   const acceptor = new PaxosAcceptor(copies, replica);

@@ -9,6 +9,7 @@
 // An operation that finds a prepared value follows these rules:
 // 1. A read looks up the record. Without one the transaction is undecided, and the read returns the old
 //    value. If that was invalidated, the read aborts the transaction, which must not commit on top of a miss.
+//    If a `clear` may have removed the record, the read fails, and is retried.
 // 2. A conditional write waits for the decision. After `ABORT_AFTER_MS` a replica of the key forces it: it
 //    writes "aborted" to the record, or learns the existing outcome.
 // 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
@@ -31,6 +32,7 @@ import { FOLLOWED_MAX, SETTLED_KEYS_MAX } from "../messages/limits.ts";
 import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
 import { type Change, type Entry, VALUE_FORMAT, type WriteMode } from "../messages/values.ts";
+import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import {
   isSettledFrom,
@@ -101,6 +103,7 @@ export interface CommitParticipantParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly outbox: Outbox;
+  readonly cutoffs: PendingCutoffs;
   /** The timeout for one request to other nodes, in milliseconds. */
   readonly requestMsMax: number;
   /** Routes a request to its key's replicas. `then` is called once, never synchronously. */
@@ -204,9 +207,12 @@ export class CommitParticipant implements PreparedValues {
     const decided = (outcome: TransactionOutcome | undefined, at: Now): void =>
       then(outcome && { entry: this.#unlessInvalidated(settledEntry(entry, outcome)) }, at);
     this.#readRecordOrLost(prepared, now, (outcome, at) => {
+      const { store, cutoffs } = this.#parts;
+      const isRecordCleared = store.clearedVersion(slotOfKey(prepared.record)) >= entry.version;
       const before = { ...entry, ...prepared.before };
       const untilMs = at.monoMs + this.#parts.requestMsMax;
       if (outcome !== undefined) decided(outcome === "unknown" ? undefined : outcome, at);
+      else if (isRecordCleared || cutoffs.mayCoverAll(entry.version)) then(undefined, at);
       else if (this.#unlessInvalidated(before) === before) then({ entry: before }, at);
       else this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
     });

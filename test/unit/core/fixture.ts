@@ -153,14 +153,6 @@ export function makeFixture(
   const onStored = (stored: Entry, now: Now) => {
     if (isPrepared(stored)) transactions.prepared(stored, now);
   };
-  const transactions = new CommitParticipant({
-    ...{ store, view, outbox, requestMsMax: options.requestMsMax },
-    call: (...request) => own.call(...request),
-    onSettled: onStored,
-    restartedMs: () => change.restartedMs,
-    repair: (key) => repaired.push(key),
-  });
-  const tagDrops = new TagDroppingWrites();
   const cutoffs = new PendingCutoffs({
     store,
     view,
@@ -169,6 +161,15 @@ export function makeFixture(
     nextId,
     startedMs: Number.NEGATIVE_INFINITY,
   });
+  const transactions = new CommitParticipant({
+    cutoffs,
+    ...{ store, view, outbox, requestMsMax: options.requestMsMax },
+    call: (...request) => own.call(...request),
+    onSettled: onStored,
+    restartedMs: () => change.restartedMs,
+    repair: (key) => repaired.push(key),
+  });
+  const tagDrops = new TagDroppingWrites();
   const copies = {
     cutoffs,
     ...{ store, clock, operations, slots, promises, transactions, view, outbox, clockSkewMsMax: 500 },

@@ -172,6 +172,18 @@ describe("a transaction", () => {
 });
 
 describe("a prepared, undecided write", () => {
+  it.each<[string, () => void]>([
+    ["has emptied the record's slot", () => trio.a.store.clear(slotOfKey(record), version(901))],
+    ["is announced", () => trio.a.cutoffs.open({}, trio.now)],
+  ])("fails a get, instead of returning the old value, when a clear %s", (_, beginClear) => {
+    makeTrio();
+    leavePrepared();
+
+    beginClear();
+
+    expect(trio.reply(trio.get(keys[0]!))).toMatchObject({ kind: "failed", elsewhere: true });
+  });
+
   it("leaves the old value visible to reads", () => {
     makeTrio();
     leavePrepared();
