@@ -1,4 +1,6 @@
 // The options of `ringhold bench`, in runs that are too short for their figures to mean anything.
+//
+// @module-tag soak
 
 import { expect, test } from "vitest";
 import { startNode } from "../../../src/index.ts";

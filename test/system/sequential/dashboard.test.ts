@@ -1,4 +1,6 @@
 // Tests the dashboard at `/` in a real browser. It uses Debian's `chromium`, if that is installed.
+//
+// @module-tag soak
 
 import { writeFileSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
@@ -111,9 +113,7 @@ describe.runIf(hasBrowser)("The page", () => {
     expect(problems).toEqual([]);
   });
 
-  test("tells the truth when three of five nodes are killed, and follows the recovery", {
-    tags: "soak",
-  }, async () => {
+  test("tells the truth when three of five nodes are killed, and follows the recovery", async () => {
     await folder.run("start", "--nodes", "5", "--port", "0", "--memory", "16mb", "--detach");
     const cluster = folder.open();
     // Use the second survivor, which discards its own state and joins the new cluster instead of founding it.

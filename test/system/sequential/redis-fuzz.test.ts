@@ -1,3 +1,5 @@
+// @module-tag soak
+
 import { expect, onTestFinished, test } from "vitest";
 import { startNodeProcess } from "../../../cluster/node-process.ts";
 import { residentBytesOf } from "../../../src/io/os/os-process.ts";

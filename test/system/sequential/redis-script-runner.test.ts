@@ -1,3 +1,5 @@
+// @module-tag soak
+
 import { expect, onTestFinished, test } from "vitest";
 import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { NOT_FOUND } from "../../../src/redis/protocol/values.ts";

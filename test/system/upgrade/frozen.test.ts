@@ -1,5 +1,7 @@
 // Checks wire compatibility with the released package. Its own codec and the current one must produce and
 // accept the same bytes for every message.
+//
+// @module-tag soak
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";

@@ -1,5 +1,7 @@
 // An entry is in constant use while it is invalidated or cleared: by a client of release 0.5.0, or on the
 // Redis port. The simulator's scenario `removals` covers faults.
+//
+// @module-tag soak
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,6 @@
 // Tests `ringhold cluster` as people use it: one terminal runs the cluster, and another injects faults.
+//
+// @module-tag soak
 
 import { once } from "node:events";
 import { createServer } from "node:net";

@@ -1,4 +1,6 @@
 // A short fuzz run. `npm run fuzz` is the long one. Each bug that fuzzing found has its own regression test.
+//
+// @module-tag soak
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";

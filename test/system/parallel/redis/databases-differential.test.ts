@@ -1,5 +1,7 @@
 // Seeded random commands on several databases and long keys, sent to three nodes and to a real Valkey or
 // Redis: every reply must be the same. `SEED=7 STEPS=20000 npx vitest run FILE` tries other, longer runs.
+//
+// @module-tag soak
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
