@@ -1,26 +1,12 @@
 // Measures the heap that a near cache retains, for values that grow most when they are decoded.
 
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { NearCache } from "../../../src/client/near/near-cache.ts";
 import { encodeValue } from "../../../src/client/values/value-codec.ts";
 import { TEST_HASHES } from "../../support/contract/store-contract.ts";
+import { heapBytes } from "../../support/heap-bytes.ts";
 
 const BYTES_MAX = 1024 * 1024;
-
-setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc") as () => void;
-
-/** What earlier test files left in this process can take several collections to go. */
-function heapBytes(): number {
-  for (let before = Infinity; ; ) {
-    collectGarbage();
-    const bytes = process.memoryUsage().heapUsed;
-    if (bytes >= before) return bytes;
-    before = bytes;
-  }
-}
 
 test.each<[string, (id: number) => unknown]>([
   ["rows", (id) => ({ id, name: `row ${id}`, price: id / 7 })],

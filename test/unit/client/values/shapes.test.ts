@@ -3,8 +3,6 @@
 
 import { execFileSync } from "node:child_process";
 import { inspect } from "node:util";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { Packr, Unpackr } from "msgpackr";
 import { afterEach, describe, expect, test, vi } from "vitest";
@@ -16,6 +14,7 @@ import { SHAPES_MAX, Shapes } from "../../../../src/client/values/shapes.ts";
 import { findSurrogate } from "../../../../src/client/values/wtf8.ts";
 import { budget } from "../../../support/budget.ts";
 import { mutate } from "../../../support/fuzz/mutate.ts";
+import { heapBytes } from "../../../support/heap-bytes.ts";
 import { plainValue, wide } from "./arbitraries.ts";
 
 /** Enough objects for a shape of a few names to be remembered and compiled. */
@@ -97,12 +96,6 @@ describe("The one-pass codec", () => {
   test.each([12, 13, 40])(
     "returns a string of %i characters that retains no other part of its value",
     (length) => {
-      setFlagsFromString("--expose-gc");
-      const collectGarbage = runInNewContext("gc") as () => void;
-      const heapBytes = () => {
-        collectGarbage();
-        return process.memoryUsage().heapUsed;
-      };
       const { reader } = newCodec();
       const bytes = packGeneral(["x".repeat(length), "y".repeat(4_000)]);
       const kept = Array.from({ length: 5_000 }, () => (reader.read(bytes) as string[])[0]);
