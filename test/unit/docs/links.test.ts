@@ -43,6 +43,13 @@ function missingCommands(page: Page): readonly string[] {
   return [...told, ...missing].map(([text]) => `${page.path}: ${text}`);
 }
 
+test("The scripts of package.json run only files whose sources exist", () => {
+  const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  const paths = JSON.stringify(scripts).match(/\b(?:src|test|cluster|bench)\/[\w./-]+/g)!;
+
+  expect(paths.filter((path) => !existsSync(join(ROOT, path.replace(/\.js$/, ".ts"))))).toEqual([]);
+});
+
 describe("The manual", () => {
   const pages = [...allPages(), ...nestedPages()];
 
