@@ -15,6 +15,7 @@ const SEEDS_MAX = 40;
 const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "ageless-commits": 6,
   "early-ack": 2,
+  "unseen-own-writes": 2,
   "silent-expiry": 2,
   "refused-aborts": 2,
   "committed-batches": 2,

@@ -4,10 +4,10 @@ import { expectHolds, type RunOptions, runOnce, runSeed } from "../runner/run-se
 import { SCENARIOS, scenarioNamed } from "./index.ts";
 import { swarm } from "./swarm.ts";
 
-/** first-seed.long.test.ts has seed 1. Even seeds run with full stores. */
+/** Even seeds run with full stores. `npm run sim` runs as many seeds as you like. */
 const SEED = 2;
-/** The scenarios that first-seed.long.test.ts does not run. */
-const OTHERWISE_UNTESTED = [
+/** The slowest scenarios, which are not run with seed 1 as well. */
+const SLOW = [
   "behind",
   "pause",
   "forgetful",
@@ -26,8 +26,6 @@ const OTHERWISE_UNTESTED = [
   "nearest",
   "watch",
   "large-slot",
-  "batched-commits",
-  "full-budget",
 ];
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 
@@ -38,13 +36,13 @@ beforeAll(async () => {
 });
 
 describe("a simulated cluster", () => {
-  test.each(OTHERWISE_UNTESTED)(`holds in "%s" with seed ${SEED}`, (name) => {
-    expectHolds(runOnce(SEED, scenarioNamed(name), options));
-  });
+  test.each(SCENARIOS.filter(({ name }) => !SLOW.includes(name)))(
+    'holds in "$name" with seed 1: $title',
+    (scenario) => expectHolds(runOnce(1, scenario, options)),
+  );
 
-  // With full stores, its ten simulated minutes take as long as all the others together.
-  test('holds in "long-cut" with seed 1', () => {
-    expectHolds(runOnce(1, scenarioNamed("long-cut"), options));
+  test.each([...SLOW, "batched-commits", "full-budget"])(`holds in "%s" with seed ${SEED}`, (name) => {
+    expectHolds(runOnce(SEED, scenarioNamed(name), options));
   });
 
   test("repeats a swarm of faults byte for byte", () => {
