@@ -24,6 +24,7 @@ const fullSize: Kind = {
 /** Most simulations run a scaled-down build, as test/sim/scaled/constants.ts explains. */
 const scaledDown: Kind = { ...fullSize, plugin: bundlePlugin({ isScaledDown: true }) };
 const system: Kind = {
+  ...unit,
   globalSetup: ["./test/support/ensure-built.ts", "./test/support/missing-programs.ts"],
 };
 const parallel: Kind = { ...system, testTimeout: 600_000 };
