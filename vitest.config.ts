@@ -20,6 +20,7 @@ const fullSize: Kind = {
   execArgv: ["--max-semi-space-size=64"],
   // A timeout cannot interrupt a synchronous test. It could only fail a correct one on a busy machine.
   testTimeout: 0,
+  hookTimeout: 0,
 };
 /** Most simulations run a scaled-down build, as test/sim/scaled/constants.ts explains. */
 const scaledDown: Kind = { ...fullSize, plugin: bundlePlugin({ isScaledDown: true }) };
