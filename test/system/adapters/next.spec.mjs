@@ -1,6 +1,8 @@
 // Builds a Next.js application and runs it on two servers. Each server must find what the other cached, and a
 // tag revalidated on one must be revalidated on both. The configuration comes from the manual, and the
 // cluster requires a secret.
+//
+// @module-tag soak
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,5 +1,7 @@
 // The README's first example, unchanged, under PM2 in cluster mode. PM2 and the local cache get their own
 // folders, so they meet no other daemon or cache of this machine.
+//
+// @module-tag soak
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";

@@ -27,6 +27,7 @@ const common = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
   setupFiles: ["empty-cluster.mjs"],
+  tags: [{ name: "soak", description: "Too long for CI, which leaves it to the nightly run." }],
 };
 
 export default {

@@ -1,5 +1,7 @@
 // Runs the example of docs/testing.md with the packed package, in each test runner. The application has the
 // default timeout, so this file belongs to `npm run test:availability`.
+//
+// @module-tag soak
 
 import { exec } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";

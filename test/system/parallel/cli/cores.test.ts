@@ -1,4 +1,6 @@
 // `ringhold node --cores` as real processes, and the manual's procedure for changing the number of replicas.
+//
+// @module-tag soak
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -142,7 +144,7 @@ describe("ringhold node --cores", () => {
   // Only Linux has more loopback addresses than 127.0.0.1 without configuration.
   test.runIf(process.platform === "linux")(
     "forms one cluster on three machines, which loses no key when one of them stops",
-    { tags: "soak" },
+
     async () => {
       const port = await freeRange(2);
       const seeds = [2, 3, 4].map((host) => `127.0.0.${host}:${port}`);
@@ -161,7 +163,7 @@ describe("ringhold node --cores", () => {
   );
 });
 
-test("A warm restart changes the number of replicas, and keeps every key", { tags: "soak" }, async () => {
+test("A warm restart changes the number of replicas, and keeps every key", async () => {
   const data = mkdtempSync(join(tmpdir(), "ringhold-test-"));
   onTestFinished(() => rmSync(data, { recursive: true, force: true }));
   const server = `127.0.0.1:${await freeRange(4)}`;

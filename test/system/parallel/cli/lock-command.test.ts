@@ -1,5 +1,6 @@
 // `ringhold lock -- script` with real processes: the lock covers everything that the script starts.
 // @module-tag posix
+// @module-tag soak
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -45,7 +45,7 @@ function commandsOfPage(): string[] {
   });
 }
 
-describe("The page on security", () => {
+describe("The page on security", { tags: "soak" }, () => {
   test("sets up secrets, users and TLS, and rotates the secret, when its commands are run as printed", async () => {
     const [first, second] = await findFreePorts(2);
     const here = (text: string) => text.replaceAll("7400", String(first)).replaceAll("7401", String(second));

@@ -1,4 +1,6 @@
 // Runs the programs in docs/examples with the packed package, as docs/examples/README.md tells readers to.
+//
+// @module-tag soak
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -43,7 +45,7 @@ describe("The Express example", () => {
 
   test(`${title}, with a local cache`, () => useShop({}));
 
-  test(`${title}, with embedded nodes`, { tags: "soak" }, async () => {
+  test(`${title}, with embedded nodes`, async () => {
     await useShop({ RINGHOLD_JOIN: `127.0.0.1:${(await findFreePorts(1))[0]}` });
   });
 
@@ -119,7 +121,7 @@ describe("The nightly job", () => {
     expect(readFileSync(join(cwd, "report-2027-01-01.json"), "utf8")).toBe('{"orders":3,"cents":7049}');
   });
 
-  test("is taken over when the server that runs it crashes", { tags: "soak" }, async () => {
+  test("is taken over when the server that runs it crashes", async () => {
     const [stuck, healthy] = [await examples.install("nightly-job"), await examples.install("nightly-job")];
     // Reading a pipe without a writer blocks, so the first job holds the lock until it is killed.
     await run("mkfifo", ["pipe"], { cwd: stuck });
@@ -135,7 +137,7 @@ describe("The nightly job", () => {
   });
 });
 
-test("The Next.js example shares a page and its revalidation between servers", { tags: "soak" }, async () => {
+test("The Next.js example shares a page and its revalidation between servers", async () => {
   // Install with npm, because the Next.js bundler does not follow symlinks out of the project.
   const cwd = await examples.install("next", { usesNpm: true });
   const env = environmentOf(cwd);
