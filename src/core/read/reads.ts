@@ -119,6 +119,8 @@ export class Reads {
     this.#context.transactions.read(entry, now, (found, at) => {
       this.#requestContext.pending--;
       if (found === undefined) this.#failRead(replyTo);
+      // Perhaps only this node has the invalidation. Reading the settled key puts its removal on a majority.
+      else if (found.isInvalidated && request.read === "quorum") this.get(request, replyTo, at);
       else this.#replyWith(replyTo, request, liveOf(found.entry, at));
     });
   }

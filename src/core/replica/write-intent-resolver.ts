@@ -20,9 +20,16 @@ export interface PreparedValues {
    * Resolves the write intent `entry` for a reader. Calls `then` with the new value if the transaction
    * committed, with the old value if it aborted or is undecided, or with `undefined` if its state is unknown.
    */
-  read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void;
+  read(entry: Entry, now: Now, then: (found: IntentRead | undefined, now: Now) => void): void;
   /** Aborts the transaction of the write intent unless it has committed, and tells the key's replicas. */
   abort(entry: Entry, now: Now): void;
   /** Calls `then` once the entry's transaction is decided, or at `untilMs`. */
   whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void;
+}
+
+/** What a reader sees in place of a write intent. */
+export interface IntentRead {
+  readonly entry: Entry;
+  /** Whether an invalidation hides the value. The key's replicas have then been told the outcome. */
+  readonly isInvalidated?: boolean;
 }

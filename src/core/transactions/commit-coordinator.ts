@@ -8,6 +8,10 @@
 // record may have been removed since, the retry only reads it. Reporting a conflict for a transaction that
 // committed would make the client run it again.
 //
+// A `clear` removes records too, so that a second decision could be written. The coordinator therefore aborts
+// if a clear has reached the record while it prepared. If one arrives during a decision that may have been
+// the second, the outcome is unknown.
+//
 // A Redis script can commit hundreds of thousands of keys. They are prepared and settled in batches, between
 // which the node serves other calls. That can take longer than replicas wait before they abort a transaction.
 // Their abort is a write of the record, so it comes to this node, which refuses it while it is preparing. If
@@ -19,12 +23,13 @@ import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.
 import { prepareChange, type TransactionOutcome } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
 import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
-import type {
-  CommitParticipant,
-  CommitParticipantParts,
-  OwnOperation,
-  OwnReply,
-  OwnRequest,
+import {
+  ABORT_UNREACHABLE_MS,
+  type CommitParticipant,
+  type CommitParticipantParts,
+  type OwnOperation,
+  type OwnReply,
+  type OwnRequest,
 } from "./commit-participant.ts";
 
 /** A commit that is not prepared by then is aborted, well before replicas give its first keys up as lost. */
@@ -74,7 +79,9 @@ export class CommitCoordinator implements Task {
   /** The next attempts of the prepare requests that have failed in the current batch. */
   readonly #retries: Prepare[] = [];
   /** On the wall clock, which unlike the monotonic one shows a suspension of the machine. */
-  #abortAtMs = 0;
+  #startedMs = 0;
+  /** The latest clear of the record's slot before this attempt. */
+  readonly #clearedVersion: number;
   #isDeciding = false;
   #nextBatch: ((now: Now) => void) | undefined;
 
@@ -88,6 +95,7 @@ export class CommitCoordinator implements Task {
     this.#transactions = parts.transactions;
     this.#plan = plan;
     this.#answer = answer;
+    this.#clearedVersion = parts.transactions.clearedVersionOf(plan.record);
   }
 
   start(now: Now): void {
@@ -104,7 +112,7 @@ export class CommitCoordinator implements Task {
       return;
     }
     if (batches.length > 1) this.#parts.preparing.add(record);
-    this.#abortAtMs = now.wallMs + PREPARE_MS_MAX;
+    this.#startedMs = now.wallMs;
     this.#prepareBatch(now);
   }
 
@@ -124,8 +132,9 @@ export class CommitCoordinator implements Task {
   }
 
   #prepareBatch(now: Now): void {
-    if (now.wallMs > this.#abortAtMs || this.#transactions.outcomeOf(this.#plan.record) !== undefined) {
-      this.#decide(false, now.wallMs > this.#abortAtMs ? TOO_SLOW : CONFLICT, now);
+    const isTooSlow = now.wallMs - this.#startedMs > PREPARE_MS_MAX;
+    if (isTooSlow || this.#mayBeAborted()) {
+      this.#decide(false, isTooSlow ? TOO_SLOW : CONFLICT, now);
       return;
     }
     const prepares = this.#retries.length > 0 ? this.#retries.splice(0) : this.#nextPrepares(now);
@@ -148,6 +157,13 @@ export class CommitCoordinator implements Task {
         operation: { opClient, opSeq, attempt: 1, begunAt: now.monoMs },
       };
     });
+  }
+
+  /** Whether this node has heard of an abort, or a clear may have removed the record of one. */
+  #mayBeAborted(): boolean {
+    const { record } = this.#plan;
+    const outcome = this.#transactions.outcomeOf(record) ?? "committed";
+    return outcome !== "committed" || this.#transactions.clearedVersionOf(record) > this.#clearedVersion;
   }
 
   /** After a clear has removed the record "committed", a replica may write "aborted" in its place. */
@@ -186,7 +202,8 @@ export class CommitCoordinator implements Task {
     }
     if (this.#isDeciding || this.#left > 0) return;
     const isRetrying = this.#retries.length > 0;
-    if (!isRetrying && this.#sent === this.#plan.batches.length) this.#decide(true, CONFLICT, now);
+    if (!isRetrying && this.#sent === this.#plan.batches.length)
+      this.#decide(!this.#mayBeAborted(), CONFLICT, now);
     else this.#schedule((at) => this.#prepareBatch(at), now.monoMs + (isRetrying ? RETRY_PAUSE_MS : 1));
   }
 
@@ -197,12 +214,17 @@ export class CommitCoordinator implements Task {
     this.#parts.preparing.delete(record);
     // A retry has no time for more than one batch. Replicas settle the other keys by themselves.
     const unsettled = batches.slice(0, this.#sent || 1);
-    const settle = (outcome: TransactionOutcome, at: Now): void => {
+    const settle = (outcome: TransactionOutcome, result: WriteResult, at: Now): void => {
       const keys = unsettled.pop()?.map(({ key }) => key) ?? [];
       this.#transactions.end(record, outcome === "committed", keys, at);
-      if (unsettled.length > 0) this.#schedule((later) => settle(outcome, later), at.monoMs + 1);
-      else if (outcome === "committed") this.#answer(DONE, at);
-      else this.#answer(isCommitted || isRepeat ? this.#unlessCleared(otherwise, at) : otherwise, at);
+      if (unsettled.length > 0) this.#schedule((later) => settle(outcome, result, later), at.monoMs + 1);
+      else this.#answer(result, at);
+    };
+    const resultOf = (outcome: TransactionOutcome, at: Now): WriteResult => {
+      if (outcome !== "committed")
+        return isCommitted || isRepeat ? this.#unlessCleared(otherwise, at) : otherwise;
+      const isOverdue = isCommitted && at.wallMs - this.#startedMs >= ABORT_UNREACHABLE_MS;
+      return isOverdue && this.#mayBeAborted() ? FORGOTTEN : DONE;
     };
     // On a retry, the record's first replica is usually the node that the client has given up on.
     this.#transactions.decide(
@@ -210,7 +232,7 @@ export class CommitCoordinator implements Task {
       { isCommitted, untilMs, isDecidedHere: isRepeat },
       now,
       (outcome, at) => {
-        if (outcome !== undefined) settle(outcome, at);
+        if (outcome !== undefined) settle(outcome, resultOf(outcome, at), at);
         else this.#answer(isCommitted || isRepeat ? UNKNOWN : otherwise, at);
       },
     );

@@ -33,7 +33,7 @@ import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
 import { type Change, type Entry, VALUE_FORMAT, type WriteMode } from "../messages/values.ts";
 import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
-import type { PreparedValues } from "../replica/write-intent-resolver.ts";
+import type { IntentRead, PreparedValues } from "../replica/write-intent-resolver.ts";
 import {
   isSettledFrom,
   type Prepared,
@@ -51,7 +51,7 @@ import type { EntryHead, Store } from "../store/store.ts";
  * `ABORT_UNREACHABLE_MS` applies instead when the transaction's likely coordinator is unreachable.
  */
 const ABORT_AFTER_MS = 1_000;
-const ABORT_UNREACHABLE_MS = 200;
+export const ABORT_UNREACHABLE_MS = 200;
 /**
  * TTL of a transaction's commit record. Two minutes suffice: a node that is cut off for one minute is removed
  * from the ring and must copy its data again, so it no longer needs the record.
@@ -197,22 +197,21 @@ export class CommitParticipant implements PreparedValues {
   }
 
   /** Finds what a reader sees for a write intent: the old or new value; `undefined` if that is unknown. */
-  read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void {
-    const known = this.seen(entry);
-    if (!isPrepared(known)) {
-      then({ entry: known }, now);
-      return;
-    }
+  read(entry: Entry, now: Now, then: (found: IntentRead | undefined, now: Now) => void): void {
     const prepared = readPrepared(entry.value?.slice());
-    const decided = (outcome: TransactionOutcome | undefined, at: Now): void =>
-      then(outcome && { entry: this.#unlessInvalidated(settledEntry(entry, outcome)) }, at);
+    const decided = (outcome: TransactionOutcome | undefined, at: Now): void => {
+      const settled = outcome && settledEntry(entry, outcome);
+      const visible = settled && this.#unlessInvalidated(settled);
+      const isInvalidated = visible !== settled;
+      if (isInvalidated) this.end(prepared.record, outcome === "committed", [entry.key], at);
+      then(visible && { entry: visible, isInvalidated }, at);
+    };
     this.#readRecordOrLost(prepared, now, (outcome, at) => {
-      const { store, cutoffs } = this.#parts;
-      const isRecordCleared = store.clearedVersion(slotOfKey(prepared.record)) >= entry.version;
+      const isRecordCleared = this.clearedVersionOf(prepared.record) >= entry.version;
       const before = { ...entry, ...prepared.before };
       const untilMs = at.monoMs + this.#parts.requestMsMax;
       if (outcome !== undefined) decided(outcome === "unknown" ? undefined : outcome, at);
-      else if (isRecordCleared || cutoffs.mayCoverAll(entry.version)) then(undefined, at);
+      else if (isRecordCleared || this.#parts.cutoffs.mayCoverAll(entry.version)) then(undefined, at);
       else if (this.#unlessInvalidated(before) === before) then({ entry: before }, at);
       else this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
     });
@@ -266,7 +265,12 @@ export class CommitParticipant implements PreparedValues {
   }
 
   mayBeCleared(record: string, ageMs: number, { wallMs }: Now): boolean {
-    return this.#parts.store.clearedVersion(slotOfKey(record)) > stampOf(wallMs - ageMs);
+    return this.clearedVersionOf(record) > stampOf(wallMs - ageMs);
+  }
+
+  /** The version of the latest clear of the record's slot that has reached this node. */
+  clearedVersionOf(record: string): number {
+    return this.#parts.store.clearedVersion(slotOfKey(record));
   }
 
   /** Looks up the transaction's outcome: in the cache, or else by a quorum read of its record. */

@@ -30,7 +30,12 @@ test.each([
   (ms, decisions) => {
     const [call, decide] = [vi.fn<CommitCoordinatorParts["call"]>(), vi.fn()];
     const tasks = { register: vi.fn(), wake: vi.fn(), nextOperation: () => ({ opClient: 1, opSeq: 1 }) };
-    const parts = { transactions: { outcomeOf: vi.fn(), decide }, call, tasks, preparing: new Set() };
+    const parts = {
+      transactions: { clearedVersionOf: () => 0, outcomeOf: vi.fn(), decide },
+      call,
+      tasks,
+      preparing: new Set(),
+    };
     const batches = ["a", "b"].map((key) => [{ key, ...ITEM }]);
     const plan = { record: "r", batches, isRepeat: false, begunAt: 0, untilMs: 90_000 };
     new CommitCoordinator(parts as unknown as CommitCoordinatorParts, plan, vi.fn()).start(at(0));

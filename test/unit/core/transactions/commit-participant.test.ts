@@ -171,7 +171,66 @@ describe("a transaction", () => {
   });
 });
 
+describe("a commit whose record's slot is cleared", () => {
+  const commit = () => trio.write(record, { type: "commit", items: keys.map((key) => item(key)) });
+  const clearRecord = () => {
+    for (const { store } of trio.nodes.values()) store.clear(slotOfKey(record), version(1));
+  };
+
+  it("reports a conflict and changes nothing when it is still preparing", () => {
+    makeTrio();
+    trio.held.add("b").add("c");
+    const id = commit();
+
+    clearRecord();
+    for (const member of ["b", "c"]) trio.release(member);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
+    expect(keys.map((key) => textOf(trio.reply(trio.get(key))))).toEqual([undefined, undefined]);
+  });
+
+  it.each([
+    ["succeeds", 10, { kind: "written", outcome: true }],
+    ["reports an unknown outcome", 250, { kind: "failed", applied: "maybe" }],
+  ])("%s when its decision has been in flight for %i ms", (_, ms, reply) => {
+    makeTrio();
+    trio.isLost = (to, message) => {
+      if (message.kind === "decide" && message.entry.key === record) trio.held.add(to);
+      return false;
+    };
+    const id = commit();
+    trio.run(ms);
+
+    clearRecord();
+    for (const member of ["b", "c"]) trio.release(member);
+
+    expect(trio.reply(id)).toMatchObject(reply);
+  });
+
+  it("succeeds when it begins after the clear", () => {
+    makeTrio();
+    clearRecord();
+
+    expect(trio.reply(commit())).toMatchObject({ kind: "written", outcome: true });
+  });
+});
+
 describe("a prepared, undecided write", () => {
+  it("is removed from a majority before a quorum get misses it, when only one node has its invalidation", () => {
+    makeTrio();
+    leavePrepared();
+    trio.isLost = (_, message) => {
+      if (message.kind === "read" && message.key === record)
+        trio.a.store.invalidate({ tags: [], prefixes: [["k", version(950)]], taggedVersion: 0 });
+      return false;
+    };
+
+    const id = trio.get(keys[0]!);
+
+    expect(textOf(trio.reply(id))).toBeUndefined();
+    expect(["b", "c"].map((member) => heldBy(member)[0]?.value)).toContain(undefined);
+  });
+
   it.each<[string, () => void]>([
     ["has emptied the record's slot", () => trio.a.store.clear(slotOfKey(record), version(901))],
     ["is announced", () => trio.a.cutoffs.open({}, trio.now)],
