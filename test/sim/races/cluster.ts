@@ -171,7 +171,7 @@ export class RaceCluster {
           this.#deliveries ??= begin({ step: event.step, muted: this.#roles.get(id), happen: () => {} });
       };
       if (event.kind === "join") this.world.startNode(NEWCOMER);
-      else this.#node("r1").leave();
+      else this.#leave("r1");
       await advance(this.world.queue, WAIT_MS_MAX, () => this.#deliveries !== undefined);
       this.world.onEvent = () => {};
     }
@@ -184,6 +184,16 @@ export class RaceCluster {
 
   pause(role: string, ms: number): void {
     this.world.pause(this.#node(role).id, ms);
+  }
+
+  #leave(role: string): void {
+    const node = this.#node(role);
+    const closePortAtExit = () => {
+      if (node.isRunning) this.world.queue.after(100, closePortAtExit);
+      else this.#ports.get(node.id)!.resetConnections();
+    };
+    node.leave();
+    closePortAtExit();
   }
 
   #crash(role: string): void {

@@ -44,6 +44,8 @@ function failureExcuse({ event, calls, write, at }: Race, side: number): string 
     if (event.kind === `crash ${node}`) return "the caller's node has crashed";
     return write === "all" ? "write all with a replica down" : "contended writes in a crash";
   }
+  if (event !== undefined && calls.every((name) => name.startsWith("flush")))
+    return "two clears in a ring change";
   return calls.some((name) => name.startsWith("flush")) && calls.some(hasTwoKeys)
     ? "a transaction beside a clear"
     : undefined;
@@ -107,7 +109,8 @@ function isSplit({ calls }: Race, final: State, orders: readonly SerialRun[]): b
     orders.some(({ states }) =>
       states.slice(mayBePassed ? 1 : -1).some((state) => state[key] === final[key]),
     );
-  return fits(0) && ((isCopy && !isRemoval) || fits(1));
+  // Even an atomic copy, in MULTI, can fall between the two writes of an MSET.
+  return fits(0) && ((calls.some((name) => name.includes("copy")) && !isRemoval) || fits(1));
 }
 
 /** Whether a Redis transaction and another have each changed one key, from the first value of the other. */
