@@ -135,8 +135,8 @@ export class Coordinator {
   }
 
   writePlaceholder(key: string, now: Now, then: (result: PlaceholderResult, now: Now) => void): void {
-    const parts = { requestContext: this.#requestContext, writes: this.#runner, call: this.call.bind(this) };
-    writeLoadPlaceholder(parts, key, now, then);
+    const parts = { requestContext: this.#requestContext, writes: this.#runner, handover: this.#handover };
+    writeLoadPlaceholder({ ...parts, call: this.call.bind(this) }, key, now, then);
   }
 
   /** Starts the reads and writes that were queued while the node handled the current input. */

@@ -15,6 +15,7 @@ import { BATCH_SEQ_MIN } from "../store/entry.ts";
 import type { CommitParticipantParts, OwnReply } from "../transactions/commit-participant.ts";
 import { isSameValue } from "../write/no-paxos/retry-deduplication.ts";
 import type { WriteResult } from "../write/write-result.ts";
+import type { OwnerHandover } from "./owner-handover.ts";
 import type { WriteRunner } from "./write-runner.ts";
 
 /** How long a placeholder stays under a key that a client is loading. A slower load is not stored. */
@@ -23,6 +24,7 @@ const LOAD_MS_MAX = 600_000;
 export interface PlaceholderParts {
   readonly requestContext: RequestContext;
   readonly writes: WriteRunner;
+  readonly handover: OwnerHandover;
   readonly call: CommitParticipantParts["call"];
 }
 
@@ -31,7 +33,7 @@ export interface PlaceholderParts {
  * placeholder's version, or with the reason why there is none.
  */
 export function writeLoadPlaceholder(
-  { requestContext, writes, call }: PlaceholderParts,
+  { requestContext, writes, handover, call }: PlaceholderParts,
   key: string,
   now: Now,
   then: (result: PlaceholderResult, now: Now) => void,
@@ -67,17 +69,17 @@ export function writeLoadPlaceholder(
     requestContext.pending--;
     found(result.status === "ok" ? store.peek(slot, key) : undefined, at);
   };
-  // A node without a copy, which a client reaches through a port forward, reads the version from the
-  // replicas.
+  // After another node has coordinated the write, this one may lack the placeholder.
   const forwarded = (_: OwnReply, at: Now): void =>
     new QuorumRead(requestContext.context, { key, slot, mode: "quorum", deadlineMs }, (read, later) =>
       found(read.status === "ok" ? read.entry : undefined, later),
     ).start(at);
   const list = view.ring.preferenceList(slot);
+  const isReplica = list.includes(view.self);
   const reachable = list.filter((member) => member === view.self || view.isUsable(member));
   if (reachable.length < majorityOf(list.length) || !requestContext.state.hasLease(now))
     then("noQuorum", now);
-  else if (!list.includes(view.self))
-    call({ kind: "write", key, change, notAfter: NO_DEADLINE }, forwarded, now);
+  else if (!isReplica || handover.concerns(request, now))
+    call({ kind: "write", key, change, notAfter: NO_DEADLINE, isDecidedHere: isReplica }, forwarded, now);
   else writes.run({ request, slot, deadlineMs, notAfter: NO_DEADLINE, wasSent: false, answer }, now);
 }

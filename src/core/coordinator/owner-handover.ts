@@ -11,8 +11,8 @@
 // Rules 1 and 4 hold at any time for a write whose client has passed over the owner. The owner may only have
 // seemed slow, because it was waiting for another replica.
 //
-// Default reads and transactions take the same route on a node that has seen or expects `async` writes, which
-// only the owner may have.
+// Default reads, transactions and load placeholders take the same route on a node that has seen or expects
+// `async` writes, which only the owner may have.
 // Rejected: waiting for a quorum meanwhile, which fails when other replicas are down.
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
@@ -25,6 +25,7 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
+import { isLoadPlaceholder } from "../shared/entry-metadata.ts";
 import { OWNER_SILENCE_MS, SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { isPreparing } from "../store/entry.ts";
@@ -62,7 +63,7 @@ export class OwnerHandover {
     const isAsync = request.kind === "write" && request.write === "async" && request.change.type !== "commit";
     this.#hasSeenAsync ||= isAsync;
     if (!this.#hasSeenAsync) return false;
-    if (request.kind === "get" ? request.read !== "one" : !isAsync && !isPreparing(request)) return false;
+    if (request.kind === "get" ? request.read !== "one" : !isAsync && !reservesKey(request)) return false;
     const { view } = this.#context;
     return this.#memberToAsk(request, now) !== undefined && view.allSupport(OWNER_HANDOVER);
   }
@@ -160,4 +161,8 @@ export class OwnerHandover {
     this.#askedMs.set(member, monoMs);
     return 0;
   }
+}
+
+function reservesKey(request: WriteRequest): boolean {
+  return isPreparing(request) || (request.change.type === "put" && isLoadPlaceholder(request.change));
 }
