@@ -209,7 +209,6 @@ function createReplica(base: Base, earlier: EvictionComponents & LockComponents)
   const cutoffs = new PendingCutoffs({ ...shared, startedMs: now.monoMs });
   const transactions = new CommitParticipant({
     ...shared,
-    cutoffs,
     requestMsMax,
     call: (request, then, at) => later().coordinator.call(request, then, at),
     restartedMs: () =>

@@ -59,8 +59,9 @@ export interface ReadRequest {
 }
 
 /** `entry` is `undefined` for a missing key. It may also be a tombstone, or expired. */
+/** Without an entry, `clearedVersion` is that of the latest clear of the slot that a replica reported. */
 export type ReadResult =
-  | { readonly status: "ok"; readonly entry: Entry | undefined }
+  | { readonly status: "ok"; readonly entry: Entry | undefined; readonly clearedVersion?: number | undefined }
   | { readonly status: "noQuorum" };
 
 /** One quorum read with read repair. Calls `done` exactly once. */
@@ -213,7 +214,8 @@ export class QuorumRead implements Task {
     const lacking = toRepair === undefined ? [] : inSync.filter((answer) => lacks(answer, toRepair));
     this.#holders = inSync.length - lacking.length;
     if (toRepair === undefined || ring === undefined || this.#holders >= majorityOf(list.length)) {
-      this.#finish({ status: "ok", entry: newest }, now);
+      const clearedVersion = newest === undefined ? toRepair?.version : undefined;
+      this.#finish({ status: "ok", entry: newest, clearedVersion }, now);
       return;
     }
     // Part of a value must never be stored in its place.

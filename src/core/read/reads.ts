@@ -83,10 +83,16 @@ export class Reads {
     const notAfter = request.notAfter || Number.POSITIVE_INFINITY;
     const deadlineMs = Math.min(now.monoMs + options.requestMsMax, notAfter);
     this.#readWithOthers({ key: request.key, slot, mode, deadlineMs, select }, now, (result, at) => {
-      if (result.status === "ok" && (request.read !== "quorum" || state.hasLease(at))) {
-        this.#found(replyTo, request, liveOf(result.entry, at), at);
-      } else {
+      if (result.status !== "ok" || (request.read === "quorum" && !state.hasLease(at))) {
         this.#failRead(replyTo);
+      } else if (replyTo.type === "own" && result.entry?.value === undefined) {
+        const version = result.entry?.version ?? result.clearedVersion ?? 0;
+        this.#requestContext.replies.send(replyTo, {
+          ...getReplyOf(replyTo.id, "value", undefined),
+          version,
+        });
+      } else {
+        this.#found(replyTo, request, liveOf(result.entry, at), at);
       }
     });
   }

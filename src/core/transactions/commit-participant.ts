@@ -32,7 +32,6 @@ import { FOLLOWED_MAX, SETTLED_KEYS_MAX } from "../messages/limits.ts";
 import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
 import { type Change, type Entry, VALUE_FORMAT, type WriteMode } from "../messages/values.ts";
-import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { IntentRead, PreparedValues } from "../replica/write-intent-resolver.ts";
 import {
   isSettledFrom,
@@ -94,16 +93,19 @@ export type OwnRequest =
       /** Lets replicas recognise a retry. @default the first attempt of a new operation */
       readonly operation?: OwnOperation;
     };
+/** For a miss that other replicas reported, `version` is that of the removal, if they know of one. */
 export type OwnReply = GetReply | WriteReply | Failure;
 
-/** Receives a transaction's outcome: `undefined` if it has no commit record, "unknown" if the read fails. */
-type OnRecord = (outcome: TransactionOutcome | undefined | "unknown", now: Now) => void;
+/**
+ * Receives a transaction's outcome, or "unknown" if the read fails. If there is no record, it receives
+ * `undefined` and the version up to which the record's replicas have cleared its slot.
+ */
+type OnRecord = (outcome: TransactionOutcome | undefined | "unknown", now: Now, cleared?: number) => void;
 
 export interface CommitParticipantParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly outbox: Outbox;
-  readonly cutoffs: PendingCutoffs;
   /** The timeout for one request to other nodes, in milliseconds. */
   readonly requestMsMax: number;
   /** Routes a request to its key's replicas. `then` is called once, never synchronously. */
@@ -206,12 +208,13 @@ export class CommitParticipant implements PreparedValues {
       if (isInvalidated) this.end(prepared.record, outcome === "committed", [entry.key], at);
       then(visible && { entry: visible, isInvalidated }, at);
     };
-    this.#readRecordOrLost(prepared, now, (outcome, at) => {
-      const isRecordCleared = this.clearedVersionOf(prepared.record) >= entry.version;
+    this.#readRecordOrLost(prepared, now, (outcome, at, cleared = 0) => {
+      // The intent's version comes from another clock than the record's, and may be the higher one.
+      const isRecordCleared = cleared >= Math.min(entry.version, stampOf(prepared.preparedMs));
       const before = { ...entry, ...prepared.before };
       const untilMs = at.monoMs + this.#parts.requestMsMax;
       if (outcome !== undefined) decided(outcome === "unknown" ? undefined : outcome, at);
-      else if (isRecordCleared || this.#parts.cutoffs.mayCoverAll(entry.version)) then(undefined, at);
+      else if (isRecordCleared) then(undefined, at);
       else if (this.#unlessInvalidated(before) === before) then({ entry: before }, at);
       else this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
     });
@@ -282,7 +285,8 @@ export class CommitParticipant implements PreparedValues {
     }
     const answered = (reply: OwnReply, at: Now) => {
       if (reply.kind !== "got") then("unknown", at);
-      else if (!reply.found) then(undefined, at);
+      else if (!reply.found)
+        then(this.#outcomes.get(record), at, Math.max(reply.version, this.clearedVersionOf(record)));
       else then(reply.value[0] === COMMITTED[0] ? "committed" : "aborted", at);
     };
     this.#parts.call({ kind: "get", key: record }, answered, now);
@@ -294,8 +298,8 @@ export class CommitParticipant implements PreparedValues {
     now: Now,
     then: OnRecord,
   ): void {
-    this.readRecord(record, now, (outcome, at) =>
-      then(outcome === undefined && this.#isLost(preparedMs, at) ? "lost" : outcome, at),
+    this.readRecord(record, now, (outcome, at, cleared) =>
+      then(outcome === undefined && this.#isLost(preparedMs, at) ? "lost" : outcome, at, cleared),
     );
   }
 

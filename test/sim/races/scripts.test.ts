@@ -97,6 +97,26 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
      r4 > out, r5 > out, out > r5, out > r2, out > r3, out > r4, r5 > out, r2 > out, r3 > out, r4 > out,
      out > r5, r5 > r1, r5 > out, r5 > r2, r5 > r3, r5 > r4, r1 > r2, r1 > r3, r1 > r4, r1 > r5`,
   ],
+  [
+    "A read after a transaction returns no older value when clear() has removed its record on another node",
+    {
+      calls: ["flush by clear()", "transaction increment"],
+      ...{ at: ["out", "out"], start: "tagged", replicas: 1, seed: 2 },
+    },
+    `B > out get, A > out announce, out > r1, out > r1, out > out1, r1 > out, r1 > out, out1 > out, out > B,
+     out > r1, out > out1, out > A, B > out commit, A > out clear, out > r1 prepare, out > out1, out > r1,
+     out > out1, out > r1, r1 > out prepared, out1 > out, r1 > out, out1 > out, out > out1, out1 > out,
+     r1 > out, out > B committed, out > out1, B > r1 get`,
+  ],
+  [
+    "An async SETNX is read back when getOrSet claims the key at another replica",
+    {
+      calls: ["setnx $key $value", "getOrSet"],
+      ...{ at: ["r1", "replica"], kind: "text", start: "absent", write: "async", ahead: "out" },
+    },
+    `B > r3 get, r3 > r1, r1 > r3, r3 > r1, r1 > r3, r3 > B miss, A > r1 setnx, B > r3 claim, r3 > r2 query,
+     r2 > r3, r3 > r2 promise, r2 > r3, r3 > r2 decide, r2 > r3`,
+  ],
 ];
 
 test.each(SCRIPTS)("%s", async (_, given, script) => {

@@ -231,14 +231,12 @@ describe("a prepared, undecided write", () => {
     expect(["b", "c"].map((member) => heldBy(member)[0]?.value)).toContain(undefined);
   });
 
-  it.each<[string, () => void]>([
-    ["has emptied the record's slot", () => trio.a.store.clear(slotOfKey(record), version(901))],
-    ["is announced", () => trio.a.cutoffs.open({}, trio.now)],
-  ])("fails a get, instead of returning the old value, when a clear %s", (_, beginClear) => {
+  it.each(["a", "b and c"])("fails a get when a clear has emptied the record's slot on %s", (members) => {
     makeTrio();
     leavePrepared();
 
-    beginClear();
+    for (const member of members.split(" and "))
+      trio.nodes.get(member)!.store.clear(slotOfKey(record), version(901));
 
     expect(trio.reply(trio.get(keys[0]!))).toMatchObject({ kind: "failed", elsewhere: true });
   });
