@@ -13,6 +13,7 @@ export type Mark =
   | "namesake at the same address"
   | "warm-up cancelled by a rejoin"
   | "late write under an early ballot"
+  | "handover waits for a link"
   | "unknown outcome given up";
 
 let listener: ((name: Mark) => void) | undefined;

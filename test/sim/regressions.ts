@@ -62,6 +62,11 @@ export const REGRESSIONS: Readonly<
     seed: 1,
     fault: "a node learned of its eviction while it copied slots, found no sources, and emptied the slots",
   },
+  "handover waits for a link": {
+    scenario: "async-order",
+    seed: 9400021,
+    fault: "a replica passed over a new first replica to which it had no link yet, and an increment was lost",
+  },
   "unknown outcome given up": {
     scenario: "contended-kill",
     seed: 305,

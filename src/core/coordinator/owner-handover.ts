@@ -17,6 +17,7 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import { RETRY_WINDOW_MS } from "../cluster/slot-states.ts";
 import { OWNER_HANDOVER } from "../messages/capabilities.ts";
 import type { ClientReply } from "../messages/replies.ts";
@@ -25,6 +26,7 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
+import type { Ring } from "../ring/ring.ts";
 import { isLoadPlaceholder } from "../shared/entry-metadata.ts";
 import { OWNER_SILENCE_MS, SILENCE_MS, STALL_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
@@ -142,20 +144,23 @@ export class OwnerHandover {
   }
 
   #previousOwner(slot: Slot, now: Now): MemberId | undefined {
+    const previous = this.#recentRing(now.monoMs)?.ownerOf(slot);
+    return previous === this.#context.view.ring?.ownerOf(slot) ? undefined : previous;
+  }
+
+  /** The previous ring, until clients know the new one and hints have brought its owners' last writes. */
+  #recentRing(monoMs: number): Ring | undefined {
     const { view, slots } = this.#context;
-    // By then clients know the ring, and hints have brought the previous owner's last writes.
-    if (now.monoMs >= slots.settledMs + RETRY_WINDOW_MS) return undefined;
-    const previous = view.previousRing?.ownerOf(slot);
-    return previous === view.ring?.ownerOf(slot) ? undefined : previous;
+    return monoMs < slots.settledMs + RETRY_WINDOW_MS ? view.previousRing : undefined;
   }
 
   /** Times the silence of a member that owes an answer, so that only the first requests wait for it. */
   #silenceMs(member: MemberId, { monoMs }: Now): number {
     const { view, isSilentSince } = this.#context;
-    // A member that has only just joined may not be connected yet.
-    const isJoining =
-      view.isMember(member) && view.previousRing?.has(member) === false && !view.mayBeInSync(member);
+    // A member that has only just joined may not be connected yet, even if it has copied its slots.
+    const isJoining = view.isMember(member) && this.#recentRing(monoMs)?.has(member) === false;
     if (!view.isUsable(member) && !isJoining) return Number.POSITIVE_INFINITY;
+    mark("handover waits for a link", !view.isUsable(member) && view.mayBeInSync(member));
     const askedMs = this.#askedMs.get(member);
     if (askedMs !== undefined && isSilentSince?.(member, askedMs)) return monoMs - askedMs;
     this.#askedMs.set(member, monoMs);
