@@ -90,12 +90,14 @@ export class InvalidateTask implements Task {
 
   /** Sends the version query, or later the invalidation, to each ring member that has not answered it. */
   #sendStep(now: Now): void {
-    const { view, outbox, store } = this.#context;
+    const { view, outbox, slots, store } = this.#context;
     const id = this.#context.register(this);
     this.#sentMs = now.monoMs;
     this.#waiting.clear();
-    for (const { id: member } of view.ring?.members ?? []) {
-      if (this.#answered.has(member)) continue;
+    // Until its slots are copied, a member that has just left may be alone in holding the newest version.
+    const former = slots.settledMs <= now.monoMs || this.#rules !== NO_RULES ? undefined : view.previousRing;
+    for (const { id: member } of [...(view.ring?.members ?? []), ...(former?.members ?? [])]) {
+      if (this.#answered.has(member) || this.#waiting.has(member)) continue;
       if (member === view.self) {
         this.#answered.add(member);
         store.invalidate(this.#rules);
@@ -163,7 +165,10 @@ export class InvalidateTask implements Task {
   }
 
   memberLost(member: MemberId, now: Now): void {
-    if (this.#waiting.delete(member)) this.#progress(now);
+    const { view } = this.#context;
+    // A member that leaves the ring is lost to it, but still answers.
+    const isAnswering = view.ring?.has(member) === false && view.isUsable(member);
+    if (!isAnswering && this.#waiting.delete(member)) this.#progress(now);
   }
 
   /**

@@ -147,6 +147,15 @@ test("MULTI sees an async write that the key's first replica takes as it leaves"
   expect(await explorer.explore(race, 3)).toBeUndefined();
 });
 
+test("A view's clear() removes a write that the key's only replica takes as it leaves", async () => {
+  const race: Race = {
+    ...{ ...USUAL, replicas: 1, seed: 3, kind: "sortedSet", start: "expiring" },
+    ...{ calls: ["sortedSet.add", "clear"], at: ["r1", "r1"], event: { kind: "leave", step: 6 } },
+  };
+
+  expect(await explorer.replay(race, "A > r1 edit")).toBeUndefined();
+});
+
 test("getOrSet stores its value just after invalidateTags at a node whose clock is ahead", async () => {
   const race: Race = {
     ...{ ...USUAL, ahead: "out", kind: "text", start: "tagged" },
