@@ -84,7 +84,7 @@ function isReplaced(write: Recorded, last: Recorded | undefined): boolean {
   return last !== undefined && write !== last && write.type === "ok" && write.returnMs <= last.callMs;
 }
 
-function wasEvicted(world: World, { operation }: Recorded, read: Recorded): boolean {
+export function wasEvicted(world: World, { operation }: Recorded, read: Recorded): boolean {
   if (operation.f !== "set") return false;
   return world.evicted
     .of(operation.key)

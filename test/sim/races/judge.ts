@@ -34,6 +34,9 @@ export function judge(race: Race, run: Run, serial: readonly SerialRun[]): Verdi
   if (race.replicas === 1 && race.event?.kind === "crash r1") return { excuse: "the only copy is lost" };
   if (fitting.length > 0) return { fault: "stale read" };
   if (isSplit(race, final, orders)) return { excuse: "not atomic across keys" };
+  const isCutShort = calls.some(({ result }, side) => result.isFailure && PER_KEY.test(race.calls[side]!));
+  if (isCutShort && [0, 1].every((key) => timely.some(({ states }) => states.at(-1)![key] === final[key])))
+    return { excuse: "a failed call has changed some of its keys" };
   if (isWriteSkew(race, final, serial)) return { excuse: "a key that a Redis transaction only reads" };
   return { fault: "no serial order" };
 }
@@ -104,13 +107,14 @@ function isSplit({ calls }: Race, final: State, orders: readonly SerialRun[]): b
   if (!areBothOnTwo || !(isPerKey || isCopy)) return false;
   const isRemoval = calls.some((name) => /^(clear|invalidateTags|flush)/.test(name));
   // A removal may pass a key before the other call writes it. But a copied value keeps its age.
-  const mayBePassed = isRemoval && !calls.some((name) => /copy|rename/.test(name));
+  const isCarried = calls.some((name) => /copy|rename/.test(name));
+  const mayBePassed = isRemoval && !isCarried;
   const fits = (key: number) =>
     orders.some(({ states }) =>
       states.slice(mayBePassed ? 1 : -1).some((state) => state[key] === final[key]),
     );
-  // Even an atomic copy, in MULTI, can fall between the two writes of an MSET.
-  return fits(0) && ((calls.some((name) => name.includes("copy")) && !isRemoval) || fits(1));
+  // Even an atomic copy or rename can fall between the two writes of an MSET.
+  return fits(0) && ((isCarried && !isRemoval) || fits(1));
 }
 
 /** Whether a Redis transaction and another have each changed one key, from the first value of the other. */

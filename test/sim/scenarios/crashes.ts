@@ -3,6 +3,7 @@
 import { loadKeys, readLoadedKeys } from "../callers/load.ts";
 import { describeRecorded, type Recorded } from "../checkers/history.ts";
 import { finish } from "../checkers/judge.ts";
+import { wasEvicted } from "../checkers/misses.ts";
 import { Violation } from "../checkers/violation.ts";
 import type { Scenario } from "../runner/run-seed.ts";
 import { prngFor } from "../world/randomness.ts";
@@ -216,7 +217,8 @@ function lostWrites(world: World): Recorded[] {
           : survivor.type === "ok"
             ? survivor.returnMs
             : Number.POSITIVE_INFINITY;
-      if (survivorEndMs < write.callMs) lost.push(write);
+      const isEvicted = last.value === undefined && wasEvicted(world, write, last);
+      if (survivorEndMs < write.callMs && !world.excuses("miss, evicted", isEvicted)) lost.push(write);
     }
   }
   return lost;
