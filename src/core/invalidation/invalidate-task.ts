@@ -127,7 +127,7 @@ export class InvalidateTask implements Task {
     }
     if (this.#rules !== NO_RULES) {
       this.#context.forget(this);
-      this.#context.tagDrops.before(this.#rules, now, (at) => this.#end(true, at));
+      this.#context.tagChanges.before(this.#rules, now, (at) => this.#end(true, at));
       return;
     }
     clock.observe(this.#newest, now.wallMs);

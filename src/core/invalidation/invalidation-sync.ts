@@ -18,7 +18,7 @@ import type { Invalidate, InvalidateRules } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { PaxosPromises } from "../replica/paxos-promises.ts";
-import type { TagDroppingWrites } from "../replica/tag-dropping-writes.ts";
+import type { TagChangingWrites } from "../replica/tag-changing-writes.ts";
 import { readPrepared } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
 import { invalidatedEntryOf, isPrepared } from "../store/entry.ts";
@@ -34,7 +34,7 @@ export interface InvalidationSyncParts {
   readonly view: ClusterView;
   readonly slots: SlotStates;
   readonly promises: PaxosPromises;
-  readonly tagDrops: TagDroppingWrites;
+  readonly tagChanges: TagChangingWrites;
   readonly hints: HintedHandoff;
   readonly outbox: Outbox;
   readonly nextId: () => number;
@@ -89,13 +89,13 @@ export class InvalidationSync {
 
   /** Applies and acknowledges a peer's rules. */
   received(from: MemberId, message: Invalidate | InvalidateRules, now: Now): void {
-    const { store, clock, outbox, tagDrops } = this.#parts;
+    const { store, clock, outbox, tagChanges } = this.#parts;
     store.invalidate(message);
     // Otherwise a load that begins here next could get a version below the cutoff, and count as outdated.
     for (const [, version] of [...message.tags, ...message.prefixes]) clock.observe(version, now.wallMs);
     if (message.kind === "invalidateRules" && message.retiredVersion > 0)
       this.#invalidateUnreplicated(message.retiredVersion, now);
-    tagDrops.before(message, now, () =>
+    tagChanges.before(message, now, () =>
       outbox.peer(from, { kind: "invalidated", id: message.id, newest: newestOf(this.#parts) }),
     );
   }

@@ -50,7 +50,7 @@ import { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
 import { PaxosPromises } from "../replica/paxos-promises.ts";
 import { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import { Replica } from "../replica/replica.ts";
-import { TagDroppingWrites } from "../replica/tag-dropping-writes.ts";
+import { TagChangingWrites } from "../replica/tag-changing-writes.ts";
 import { ORIGIN_MAX, readPrepared } from "../replica/write-intents.ts";
 import { isPinned } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -99,7 +99,7 @@ interface Shared extends Pick<ClusterComponents, "clock" | "outbox" | "slots"> {
   readonly store: Store;
   readonly view: LiveClusterView;
   readonly purges: PurgeHistory;
-  readonly tagDrops: TagDroppingWrites;
+  readonly tagChanges: TagChangingWrites;
   nextId(): number;
   isTimeKnown(now: Now): boolean;
 }
@@ -119,8 +119,8 @@ export function createComponents(given: Omit<Setup, "later">): NodeComponents {
   const peers = new OtherSlotHolders(cluster);
   const log = new PurgeLog();
   const purges = new PurgeHistory({ log, store, slots, peers }, loaded.isKept);
-  const tagDrops = new TagDroppingWrites();
-  const shared = { store, clock, view: cluster, outbox, slots, nextId, isTimeKnown, purges, tagDrops };
+  const tagChanges = new TagChangingWrites();
+  const shared = { store, clock, view: cluster, outbox, slots, nextId, isTimeKnown, purges, tagChanges };
   const base: Base = { ...setup, ...membership, shared };
 
   const eviction = createEviction(base, log, peers);

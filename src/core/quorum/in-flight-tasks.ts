@@ -27,7 +27,7 @@ import type { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
 import type { PaxosPromises } from "../replica/paxos-promises.ts";
 import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { TagDroppingWrites } from "../replica/tag-dropping-writes.ts";
+import type { TagChangingWrites } from "../replica/tag-changing-writes.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
@@ -77,7 +77,7 @@ export interface TaskContext {
   readonly acceptor: PaxosAcceptor;
   readonly promises: PaxosPromises;
   readonly cutoffs: PendingCutoffs;
-  readonly tagDrops: TagDroppingWrites;
+  readonly tagChanges: TagChangingWrites;
   readonly transactions: PreparedValues;
   readonly hints: HintedHandoff;
   readonly purges: PurgeHistory;

@@ -47,6 +47,7 @@ import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import type { RetryOutcome } from "./outcome-from-histories.ts";
 import { PurgeAwareRead } from "./purge-aware-read.ts";
 import { type Answer, holdersOf, type ReadRoundResult, type ReadRoundSuccess } from "./read-round.ts";
+import { invalidatedWritesOf, type TagAddingProposal } from "./tag-adding-proposal.ts";
 import type { WriteBacks } from "./write-backs.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
@@ -81,6 +82,8 @@ export interface PreparePlan {
   readonly asked: RetriedOperations | undefined;
   /** The caller's writes that are not in `asked`. Their clients may have retried them on another node. */
   readonly unasked?: readonly OperationId[];
+  /** The caller's own proposal, if it added a tag to the key's value. */
+  readonly tagAdding?: TagAddingProposal | undefined;
   /** The write-backs of the caller's earlier prepare phases. This one adds its own. */
   readonly writeBacks?: WriteBacks;
   /**
@@ -253,7 +256,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     const isHeld = holders.length >= majorityOf(replicas);
     const isUnchecked = !view.allSupport(PURGES);
     const isForgotten = isUnchecked && newest !== undefined && !isHeld && mayBeForgotten(newest, answers);
-    const operations = operationsIn(newest, answers);
+    const operations = this.#operationsIn(newest, answers);
     const { asked, unasked = [] } = this.#plan;
     this.#isRetriedElsewhere ||= isAnyStoredElsewhere(unasked, answers);
     const retryOutcomes = this.#retryOutcomesOf(result);
@@ -287,6 +290,12 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     return this.#dead.size === 0 ? newest : newestAlive(answers, this.#dead);
   }
 
+  #operationsIn(newest: Entry | undefined, answers: readonly Answer[]): readonly DecidedOperation[] {
+    const { tagAdding } = this.#plan;
+    const invalidated = tagAdding && newest && invalidatedWritesOf(tagAdding, newest, this.#context.store);
+    return invalidated ?? operationsIn(newest, answers);
+  }
+
   #isOfThisRing(): boolean {
     return (this.#plan.asked?.begunAt ?? BEGUN_UNKNOWN) > this.#context.slots.settledMs;
   }
@@ -298,7 +307,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     const list = ring?.preferenceList(slot) ?? [];
     const previousList = previousRing?.preferenceList(slot) ?? [];
     const context = {
-      operations: operationsIn(this.#newestOf(result), result.answers),
+      operations: this.#operationsIn(this.#newestOf(result), result.answers),
       replicas: list.length,
       previousList,
       previousRingId: previousRing?.id,

@@ -8,8 +8,8 @@
 //
 // An operation that finds a prepared value follows these rules:
 // 1. A read looks up the record. Without one the transaction is undecided, and the read returns the old
-//    value. If that was invalidated, the read aborts the transaction, which must not commit on top of a miss.
-//    If a `clear` may have removed the record, the read fails, and is retried.
+//    value. If either value was invalidated, the read aborts the transaction, which could only have committed
+//    before that. If a `clear` may have removed the record, the read fails, and is retried.
 // 2. A conditional write waits for the decision. After `ABORT_AFTER_MS` a replica of the key forces it: it
 //    writes "aborted" to the record, or learns the existing outcome.
 // 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
@@ -212,10 +212,11 @@ export class CommitParticipant implements PreparedValues {
       // The intent's version comes from another clock than the record's, and may be the higher one.
       const isRecordCleared = cleared >= Math.min(entry.version, stampOf(prepared.preparedMs));
       const before = { ...entry, ...prepared.before };
+      const isValid = (each: Entry): boolean => this.#unlessInvalidated(each) === each;
       const untilMs = at.monoMs + this.#parts.requestMsMax;
       if (outcome !== undefined) decided(outcome === "unknown" ? undefined : outcome, at);
       else if (isRecordCleared) then(undefined, at);
-      else if (this.#unlessInvalidated(before) === before) then({ entry: before }, at);
+      else if ([before, { ...entry, ...prepared.after }].every(isValid)) then({ entry: before }, at);
       else this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
     });
   }

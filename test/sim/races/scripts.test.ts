@@ -117,6 +117,20 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
     `B > r3 get, r3 > r1, r1 > r3, r3 > r1, r1 > r3, r3 > B miss, A > r1 setnx, B > r3 claim, r3 > r2 query,
      r2 > r3, r3 > r2 promise, r2 > r3, r3 > r2 decide, r2 > r3`,
   ],
+  [
+    "A set with keepTtl is applied once when the tag that it adds is invalidated on the only replica that has it",
+    { calls: ["invalidateTags", "set keepTtl"], at: ["replica", "out"], start: "expiring", seed: 2 },
+    `B > out get, A > r2 invalidateUpTo, out > r1, out > r2, out > r3, r2 > out, r2 > r1, r2 > r3, r1 > out,
+     r2 > out, r3 > out, out > r2, r1 > r2, r3 > r2, out > B, r2 > A, B > out put, out > r1 put`,
+  ],
+  [
+    "A transaction's value stays when its new tag was invalidated before a read that found the old value",
+    {
+      calls: ["invalidateTags", "transaction set"],
+      ...{ at: ["replica", "replica"], kind: "sortedSet", start: "expiring", replicas: 5, seed: 13 },
+    },
+    "",
+  ],
 ];
 
 test.each(SCRIPTS)("%s", async (_, given, script) => {

@@ -23,7 +23,7 @@ import { PaxosAcceptor } from "../../../src/core/replica/paxos-acceptor.ts";
 import { PaxosPromises } from "../../../src/core/replica/paxos-promises.ts";
 import { PendingCutoffs } from "../../../src/core/replica/pending-cutoffs.ts";
 import { Replica } from "../../../src/core/replica/replica.ts";
-import { TagDroppingWrites } from "../../../src/core/replica/tag-dropping-writes.ts";
+import { TagChangingWrites } from "../../../src/core/replica/tag-changing-writes.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import type { Effect, Now } from "../../../src/core/state-machine.ts";
 import { isPrepared } from "../../../src/core/store/entry.ts";
@@ -168,7 +168,7 @@ export function makeFixture(
     restartedMs: () => change.restartedMs,
     repair: (key) => repaired.push(key),
   });
-  const tagDrops = new TagDroppingWrites();
+  const tagChanges = new TagChangingWrites();
   const copies = {
     cutoffs,
     ...{ store, clock, operations, slots, promises, transactions, view, outbox, clockSkewMsMax: 500 },
@@ -195,7 +195,7 @@ export function makeFixture(
     nextId,
     isTimeKnown: () => change.isTimeKnown,
     received: noCopies(),
-    tagDrops,
+    tagChanges,
     cutoffs,
     options,
     ring,

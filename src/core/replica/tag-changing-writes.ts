@@ -1,6 +1,7 @@
 // The proposals in flight on this node that build on a tagged value and drop one of its tags, such as a
 // `SET XX`. No invalidation of that tag removes their result, so they must come before it. If the
 // invalidation returned first, its caller could find the key absent, and the result would appear afterwards.
+// Proposals that add a tag are listed too: the caller could find the old value, which would then disappear.
 //
 // A node therefore acknowledges an invalidation of tags only when those of its proposals have ended that
 // began earlier. Later ones see the invalidation. Quorum reads during the call are safe by
@@ -14,7 +15,7 @@ interface Waiter {
 }
 
 /** Bounded by the requests in flight, and by the invalidations that arrive within one request's time. */
-export class TagDroppingWrites {
+export class TagChangingWrites {
   readonly #inFlight = new Set<object>();
   readonly #waiters = new Set<Waiter>();
 
