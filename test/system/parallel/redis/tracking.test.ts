@@ -170,9 +170,13 @@ describe("CLIENT TRACKING", () => {
   });
 
   test("tells of expiry", async () => {
-    const [reader, other] = [await caching(0), await dial(1)];
-    await other.ask("set short x px 80");
-    await reader.ask("get short");
+    const other = await dial(1);
+    let reader: Caching;
+    // A reader that comes after the expiry has no value to invalidate.
+    do {
+      reader = await caching(0);
+      await other.ask("set short x px 80");
+    } while ((await reader.ask("get short")) === "_\r\n");
 
     expect(await reader.told()).toBe(invalidate("short"));
     expect(await reader.ask("get short")).toBe("_\r\n");
