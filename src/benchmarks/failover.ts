@@ -28,6 +28,8 @@ export interface FailoverResult {
   readonly p50Ms: number;
   readonly p999Ms: number;
   readonly maxMs: number;
+  /** The calls that ended before the kill. */
+  readonly warmUp: { readonly calls: number; readonly failed: number };
 }
 
 /** A call that takes longer than this counts as affected by the failover. */
@@ -53,6 +55,8 @@ export async function measureFailover(
     /** Whether ioredis connects to the first server only. @default false */
     readonly isStandalone?: boolean;
     readonly victim: number;
+    /** @default 6000 */
+    readonly warmUpMs?: number;
     readonly watchMs: number;
     /** @default 5000 */
     readonly timeoutMs?: number;
@@ -63,14 +67,14 @@ export async function measureFailover(
   const target = await openTarget({ client, isStandalone, addresses, pids, timeoutMs });
   const load = new Load(target, options);
   const paced = new PacedLoad(options, (dueMs, index) => load.call(index, dueMs));
-  await sleep(WARM_UP_MS);
+  await sleep(options.warmUpMs ?? WARM_UP_MS);
   const killedMs = performance.now();
   load.killedMs = killedMs;
   process.kill(pids[options.victim]!, "SIGKILL");
   await sleep(options.watchMs);
   await paced.stop();
   await target.close();
-  const { histogram, failed, lastTroubleMs } = load;
+  const { histogram, failed, lastTroubleMs, warmUp } = load;
   return {
     name,
     calls: histogram.count,
@@ -79,6 +83,7 @@ export async function measureFailover(
     p50Ms: histogram.percentileMs(50),
     p999Ms: histogram.percentileMs(99.9),
     maxMs: histogram.maxMs,
+    warmUp,
   };
 }
 
@@ -88,6 +93,7 @@ class Load {
   readonly #keys: number;
   readonly #value: string;
   readonly histogram = new Histogram();
+  readonly warmUp = { calls: 0, failed: 0 };
   failed = 0;
   killedMs = Number.POSITIVE_INFINITY;
   lastTroubleMs = 0;
@@ -107,7 +113,11 @@ class Load {
       hasFailed = true;
     }
     const endMs = performance.now();
-    if (dueMs < this.killedMs && endMs < this.killedMs) return;
+    if (endMs < this.killedMs) {
+      this.warmUp.calls++;
+      if (hasFailed) this.warmUp.failed++;
+      return;
+    }
     this.histogram.record(endMs - dueMs);
     if (hasFailed) this.failed++;
     if (hasFailed || endMs - dueMs > UNDISTURBED_MS_MAX) this.lastTroubleMs = endMs;

@@ -10,15 +10,18 @@ import { startServers } from "../servers.ts";
 import { summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
 
+/** An ordered Redis connection falls behind on cold nodes, and needs about 15 s to catch up. */
+const WARM_UP_MS = 20_000;
 /** Long enough for Valkey to promote a replica after its node timeout. */
 const WATCH_MS = 7_000;
 
 export async function measure({ rounds, scale }: Method): Promise<Table> {
-  const runs = await alternate(SIDES, { title: "kill", rounds }, (side) => kill(side, WATCH_MS * scale));
+  const runs = await alternate(SIDES, { title: "kill", rounds }, (side) => kill(side, scale));
   return {
-    head: ["cache", "failed", "slowest call, ms", "disturbed for, ms"],
+    head: ["cache", "failed before the kill", "failed after it", "slowest call, ms", "disturbed for, ms"],
     rows: SIDES.map((side) => [
       SIDE_TITLES[side],
+      failedOf(runs[side].map((run) => run?.warmUp)),
       failedOf(runs[side]),
       spread(runs[side], (run) => run.maxMs),
       spread(runs[side], (run) => run.disturbedMs),
@@ -37,7 +40,7 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
   };
 }
 
-async function kill(side: Side, watchMs: number): Promise<FailoverResult> {
+async function kill(side: Side, scale: number): Promise<FailoverResult> {
   const isPeer = side === "Valkey";
   const servers = await (isPeer
     ? startRedisCluster(1, ["--cluster-node-timeout", "2000"])
@@ -48,7 +51,8 @@ async function kill(side: Side, watchMs: number): Promise<FailoverResult> {
       isStandalone: !isPeer,
       victim: 1,
       rate: 2_000,
-      watchMs,
+      warmUpMs: WARM_UP_MS * scale,
+      watchMs: WATCH_MS * scale,
       timeoutMs: TIMEOUT_MS,
     });
   } finally {
