@@ -65,7 +65,7 @@ shareAcrossCopies(CacheError, "CacheError");
 /**
  * Creates a {@link CacheError} without a stack trace, for cases where thousands of calls fail at once.
  * Capturing the stack takes 20 of the 22 microseconds that an error costs, and it would show only the
- * client's internals. The caller gets a copy with a stack of its own.
+ * client's internals. Unless its call was shed, the caller gets a copy with a stack of its own.
  */
 export function cacheErrorWithoutStack(
   code: ErrorCode,

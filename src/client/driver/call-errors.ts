@@ -19,14 +19,21 @@ export function withRetryAfter(error: CacheError): CacheError {
   return cacheErrorWithoutStack(code, message, applied === undefined ? more : { ...more, applied });
 }
 
-/** Returns a copy of the error with another `message` or `applied`, or with additional `details`. */
+/**
+ * Returns a copy of the error with another `message` or `applied`, or with additional `details`.
+ * ERR_OVERLOADED gets no stack: a stack costs more than a successful call, so shedding would add load.
+ */
 export function amended(
   error: CacheError,
   changes: Pick<CacheErrorOptions, "details"> & { message?: string; applied?: Applied | undefined },
 ): CacheError {
   const { message = error.message, applied = error.applied } = changes;
-  const options = { details: { ...error.details, ...changes.details }, cause: error.cause };
-  return new CacheError(error.code, message, applied === undefined ? options : { ...options, applied });
+  const { code, cause } = error;
+  const details = { ...error.details, ...changes.details };
+  const options = applied === undefined ? { details, cause } : { details, cause, applied };
+  return code === "ERR_OVERLOADED"
+    ? cacheErrorWithoutStack(code, message, options)
+    : new CacheError(code, message, options);
 }
 
 /** @param applied The error's `applied` field for a write; omitted for a read. */

@@ -113,6 +113,16 @@ test.each<[string, (error: CacheError) => Promise<unknown>]>([
   expect(error.details).toEqual({});
 });
 
+test("described names the call but captures no stack when the call was shed", () => {
+  const options = { details: { retryAfterMs: 100 }, applied: "no" } as const;
+  const refusal = new CacheError("ERR_OVERLOADED", "Too many calls", options);
+
+  const error = described(refusal, { operation: "set", key: KEY }) as CacheError;
+
+  expect(error).toMatchObject({ applied: "no", details: { operation: "set", key: KEY, retryAfterMs: 100 } });
+  expect(error.stack).not.toMatch(/\n\s+at /);
+});
+
 test("described removes the key from a node's refusal, which adapters print in warnings", () => {
   const refusal = new CacheError("ERR_FORBIDDEN", `User app may not read ${JSON.stringify(`"${KEY}`)}`);
 
