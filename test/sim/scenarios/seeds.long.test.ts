@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { expectHolds, type RunOptions, runOnce, runSeed } from "../runner/run-seed.ts";
+import { COMPARED_EVERY } from "../world/codec.ts";
 import { SCENARIOS, scenarioNamed } from "./index.ts";
 import { swarm } from "./swarm.ts";
 
@@ -30,19 +31,22 @@ const SLOW = [
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 
 let options: RunOptions;
+/** Encodes only the frames whose round trip is compared, which saves a fifth of the time and changes no event. */
+let sampled: RunOptions;
 
 beforeAll(async () => {
   options = { hashes: await loadHashes() };
+  sampled = { ...options, overrides: { codecEvery: COMPARED_EVERY } };
 });
 
 describe("a simulated cluster", () => {
   test.each(SCENARIOS.filter(({ name }) => !SLOW.includes(name)))(
     'holds in "$name" with seed 1: $title',
-    (scenario) => expectHolds(runOnce(1, scenario, options)),
+    (scenario) => expectHolds(runOnce(1, scenario, sampled)),
   );
 
   test.each([...SLOW, "batched-commits", "full-budget"])(`holds in "%s" with seed ${SEED}`, (name) => {
-    expectHolds(runOnce(SEED, scenarioNamed(name), options));
+    expectHolds(runOnce(SEED, scenarioNamed(name), sampled));
   });
 
   test("repeats a swarm of faults byte for byte", () => {
@@ -58,7 +62,7 @@ describe("a simulated cluster", () => {
   );
 
   test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", (seed) => {
-    const result = runOnce(seed, swarm, options);
+    const result = runOnce(seed, swarm, sampled);
 
     expectHolds(result);
     // A run in which almost no operation succeeds would pass the checkers without testing anything.

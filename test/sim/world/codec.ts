@@ -23,7 +23,7 @@ export interface Frame {
 }
 
 /** Every n-th frame is decoded again and compared with the original messages. */
-const COMPARED_EVERY = 16;
+export const COMPARED_EVERY = 16;
 
 /**
  * Encodes and decodes messages with the given codec. Encoding takes a quarter of a run's time, so long
