@@ -152,20 +152,27 @@ test.each(Object.keys(LIBRARIES))(
   120_000,
 );
 
-test("All keep their promises while a node is killed", async () => {
-  let isKilled = false;
-  const callers = Object.values(LIBRARIES).map(async (check) => {
-    for (let round = 0, after = 0; after < 1; round++) {
-      if (isKilled) after++;
-      await run(check, `fault${round}`);
-    }
-  });
-  const kill = cluster("kill", "node-3").finally(() => {
-    isKilled = true;
-  });
+test(
+  "All keep their promises while a node is killed",
+  { tags: "soak" },
+  async () => {
+    let isKilled = false;
+    const callers = Object.values(LIBRARIES).map(async (check) => {
+      for (let round = 0, after = 0; after < 1; round++) {
+        if (isKilled) after++;
+        await run(check, `fault${round}`);
+      }
+    });
+    const kill = cluster("kill", "node-3").finally(() => {
+      isKilled = true;
+    });
 
-  const results = await Promise.allSettled([kill, ...callers]);
-  await cluster("restart", "node-3");
+    const results = await Promise.allSettled([kill, ...callers]);
+    await cluster("restart", "node-3");
 
-  expect(results.filter(({ status }) => status === "rejected").map(({ reason }) => reason.stack)).toEqual([]);
-}, 180_000);
+    expect(results.filter(({ status }) => status === "rejected").map(({ reason }) => reason.stack)).toEqual(
+      [],
+    );
+  },
+  180_000,
+);

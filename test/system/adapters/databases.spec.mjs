@@ -82,47 +82,52 @@ test("TypeORM shares cached queries with long keys within a database, and clears
   expect(await ioredis(`redis://${addresses[2]}`).exists(key)).toBe(1);
 });
 
-test("Cached queries and counters in database 2 stay right while a node dies", async () => {
-  const url = `redis://${addresses[0]}/2`;
-  const [writer, reader] = [await application(url, "cached"), await application(url, "not cached")];
-  for (let id = 0; id < 10; id++) await writer.nameOf(id);
-  const nodeRedis = await createClient({ url: `redis://${addresses[1]}/2` }).connect();
-  onTestFinished(() => nodeRedis.destroy());
-  const clients = [ioredis(url), nodeRedis];
-  const counters = Array.from({ length: 10 }, () => ({ value: 0, timeouts: 0 }));
-  const round = async () => {
-    for (const [id, counter] of counters.entries()) {
-      expect(await reader.nameOf(id)).toBe("cached");
-      const increment = () => clients[id % 2].incr(`counter:${id}`);
-      const value = await untilAnswered(increment, () => counter.timeouts++);
-      // An increment that timed out may still have been applied, but at most once.
-      const extra = value - counter.value - 1;
-      expect(extra).toBeGreaterThanOrEqual(0);
-      expect(extra).toBeLessThanOrEqual(counter.timeouts);
-      counter.timeouts -= extra;
-      counter.value = value;
+test(
+  "Cached queries and counters in database 2 stay right while a node dies",
+  { tags: "soak" },
+  async () => {
+    const url = `redis://${addresses[0]}/2`;
+    const [writer, reader] = [await application(url, "cached"), await application(url, "not cached")];
+    for (let id = 0; id < 10; id++) await writer.nameOf(id);
+    const nodeRedis = await createClient({ url: `redis://${addresses[1]}/2` }).connect();
+    onTestFinished(() => nodeRedis.destroy());
+    const clients = [ioredis(url), nodeRedis];
+    const counters = Array.from({ length: 10 }, () => ({ value: 0, timeouts: 0 }));
+    const round = async () => {
+      for (const [id, counter] of counters.entries()) {
+        expect(await reader.nameOf(id)).toBe("cached");
+        const increment = () => clients[id % 2].incr(`counter:${id}`);
+        const value = await untilAnswered(increment, () => counter.timeouts++);
+        // An increment that timed out may still have been applied, but at most once.
+        const extra = value - counter.value - 1;
+        expect(extra).toBeGreaterThanOrEqual(0);
+        expect(extra).toBeLessThanOrEqual(counter.timeouts);
+        counter.timeouts -= extra;
+        counter.value = value;
+      }
+    };
+    const during = async (step) => {
+      let isOver = false;
+      const running = step.finally(() => (isOver = true));
+      while (!isOver) await round();
+      await running;
+      await round();
+    };
+
+    try {
+      await during(cluster("kill", "node-3"));
+      const cache = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
+      onTestFinished(() => cache.close());
+      await cache.clear();
+      await round();
+    } finally {
+      await cluster("restart", "node-3");
     }
-  };
-  const during = async (step) => {
-    let isOver = false;
-    const running = step.finally(() => (isOver = true));
-    while (!isOver) await round();
-    await running;
-    await round();
-  };
 
-  try {
-    await during(cluster("kill", "node-3"));
-    const cache = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
-    onTestFinished(() => cache.close());
-    await cache.clear();
-    await round();
-  } finally {
-    await cluster("restart", "node-3");
-  }
-
-  const restarted = ioredis(`redis://${addresses[2]}/2`);
-  expect(await untilAnswered(() => restarted.get("counter:0"))).toBe(String(counters[0].value));
-  await soon(async () => expect(await clients[0].dbsize()).toBe(20));
-  await untilAnswered(() => clients[0].flushall());
-}, 120_000);
+    const restarted = ioredis(`redis://${addresses[2]}/2`);
+    expect(await untilAnswered(() => restarted.get("counter:0"))).toBe(String(counters[0].value));
+    await soon(async () => expect(await clients[0].dbsize()).toBe(20));
+    await untilAnswered(() => clients[0].flushall());
+  },
+  120_000,
+);

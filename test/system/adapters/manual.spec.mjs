@@ -1,5 +1,6 @@
 // Compiles the examples of docs/adapters.md against the libraries' types, and runs them against the test
 // cluster. The page's first example is prepended to each of the others.
+// @module-tag soak
 
 import { execFile } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";

@@ -134,7 +134,7 @@ describe.concurrent("The last process of a node", () => {
   const RAISE = 'process.off("SIGTERM", handler).kill(process.pid, "SIGTERM")';
   const onTerm = (body: string): string => `void process.on("SIGTERM", async function handler() { ${body} })`;
 
-  test.for([
+  const ENDINGS = [
     ["a signal without a handler", "0", "SIGTERM"],
     ["an uncaught exception", onTerm('setImmediate(() => { throw new Error("bug"); })'), 1],
     [
@@ -148,9 +148,12 @@ describe.concurrent("The last process of a node", () => {
       "SIGTERM",
     ],
     ["a handler that drains and exits", onTerm('await cache.set("last", 1); process.exit(7)'), 7],
-  ] as const)(
-    "hands over before it ends by %s, when all processes are signalled",
-    async ([, handler, ending], context) => {
+  ] as const;
+
+  for (const [index, [cause, handler, ending]] of ENDINGS.entries())
+    test(`hands over before it ends by ${cause}, when all processes are signalled`, {
+      tags: index === 0 ? [] : ["soak"],
+    }, async (context) => {
       const { app, variables, first } = await startMember(context, { RINGHOLD_REPLICAS: "1" });
       const survivor = await new Application(context).repl({ ...variables, RINGHOLD_LISTEN: "127.0.0.1:0" });
       const hosts = app.hosts();
@@ -162,8 +165,7 @@ describe.concurrent("The last process of a node", () => {
       for (const pid of hosts) maybeKill(pid);
 
       expect(await survivor.run(COUNT)).toBe(200);
-    },
-  );
+    });
 
   test.for([
     ["without a handler", "0", "SIGINT"],

@@ -1,5 +1,6 @@
 // The slow tests of `ringhold cluster`: `npm start` with five nodes, restarting an evicted node, and changing
 // a node's weight while keys are read.
+// @module-tag soak
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -41,7 +42,7 @@ describe("npm start", () => {
   });
 });
 
-describe("ringhold cluster restart", { tags: "soak" }, () => {
+describe("ringhold cluster restart", () => {
   test("prints what an evicted node is waiting for, as add does for a new one", async () => {
     await cluster("start", "--nodes", "4", "--port", "0", "--memory", "16mb", "--detach");
     const local = folder.open();
@@ -69,7 +70,7 @@ describe("ringhold cluster restart", { tags: "soak" }, () => {
   });
 });
 
-describe("ringhold member set", { tags: "soak" }, () => {
+describe("ringhold member set", () => {
   test("previews a new weight with --dry-run, and applies it without a missed key", async () => {
     await cluster("start", "--nodes", "4", "--port", "0", "--detach");
     const local = folder.open();

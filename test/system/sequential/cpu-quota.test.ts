@@ -1,4 +1,5 @@
 // `ringhold node` under a real CPU quota. Runs only where this user may create cgroups.
+// @module-tag soak
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";

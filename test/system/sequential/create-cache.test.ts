@@ -60,7 +60,9 @@ describe.concurrent("The README's first example", () => {
     await vi.waitFor(() => expect(app.hosts()).toEqual([]), PATIENCE);
   });
 
-  test("keeps its keys under node --watch, and the new process gets the lock", async (context) => {
+  test("keeps its keys under node --watch, and the new process gets the lock", {
+    tags: "soak",
+  }, async (context) => {
     const { app, visit, main } = await startExample(context, ["--watch", "app.js"]);
     const before = await visit();
     await vi.waitFor(() => expect(holdersIn(main)).toHaveLength(1), PATIENCE);
@@ -71,7 +73,7 @@ describe.concurrent("The README's first example", () => {
     expect(await visit()).toBeGreaterThan(before);
   });
 
-  test("has one cache and one lock holder under node:cluster", async (context) => {
+  test("has one cache and one lock holder under node:cluster", { tags: "soak" }, async (context) => {
     const { app, visit, main } = await startExample(context, ["workers.js"]);
     await vi.waitFor(() => expect(main.output.match(/listening|runs/g)).toHaveLength(4), PATIENCE);
 

@@ -1,5 +1,6 @@
 // Restarts and replacements of the background node in real processes, and what survives them.
 // @module-tag linux
+// @module-tag soak
 
 import { spawnSync } from "node:child_process";
 import { chownSync, mkdirSync, readdirSync, statSync } from "node:fs";
@@ -134,9 +135,7 @@ describe.concurrent("A member", () => {
     },
   );
 
-  test("rejects options that its cluster refuses, and takes others only in its turn", {
-    tags: "soak",
-  }, async (context) => {
+  test("rejects options that its cluster refuses, and takes others only in its turn", async (context) => {
     const { app, address, variables, first, hosts } = await start(context);
     const peer = await startNode({
       listen: "127.0.0.1:0",

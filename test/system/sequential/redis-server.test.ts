@@ -1,3 +1,5 @@
+// @module-tag soak
+
 import { afterAll, afterEach, expect, test } from "vitest";
 import { encode } from "../../support/raw-redis.ts";
 import { closeDialled, dial, start, stopNodes } from "../../support/redis-nodes.ts";

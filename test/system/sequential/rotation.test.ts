@@ -139,7 +139,7 @@ describe("The cluster's secret", () => {
     );
   });
 
-  test("names the node that lags a step, while everything goes on", async () => {
+  test("names the node that lags a step, while everything goes on", { tags: "soak" }, async () => {
     await startAll();
     const holder = await connect(nodes[0]!.url, { secret: () => [NEW, OLD], timeout: 5_000 });
     open.push(holder);

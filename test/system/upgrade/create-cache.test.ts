@@ -136,7 +136,7 @@ for (const { release, machines } of RELOADS)
 
 for (const workers of [2, 4])
   test(`The nodes of ${workers} workers become one on the seed port, with all their keys and memory`, {
-    tags: workers > 2 ? ["soak"] : [],
+    tags: "soak",
   }, async (context) => {
     const [seed = ""] = await newAddresses(1);
     const settle = async (): Promise<void> => {

@@ -1,4 +1,5 @@
 // Compiles the files that docs/recipes.md shows, and uses each with its real library.
+// @module-tag soak
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,5 @@
 // `ringhold member remove`, `status --check` and `doctor` against real processes that are killed.
+// @module-tag soak
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

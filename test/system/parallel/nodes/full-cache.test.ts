@@ -52,7 +52,9 @@ async function fill(times: number, between: () => Promise<unknown> = async () =>
 const pace = () => new Promise((resolve) => setTimeout(resolve, 40));
 
 describe("A full cache", () => {
-  test("keeps keys that are only read, in whichever way, and all calls find them after a node is replaced", async () => {
+  test("keeps keys that are only read, in whichever way, and all calls find them after a node is replaced", {
+    tags: "soak",
+  }, async () => {
     const near = await connect(nodes[0]!.url, { ...PATIENT, near: true });
     onTestFinished(() => near.close());
     const reads = {

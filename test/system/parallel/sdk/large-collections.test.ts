@@ -1,4 +1,5 @@
 // Large collections and expiring fields on three nodes: what an operation moves and decodes, and the limits.
+// @module-tag soak
 
 import { once } from "node:events";
 import { createConnection } from "node:net";
