@@ -32,7 +32,7 @@ const parallel: Kind = { ...system, testTimeout: 600_000 };
 /** On a slow machine, two clusters under load starve each other. */
 const sequential: Kind = { ...parallel, maxWorkers: 1 };
 
-const SEEDS = "test/sim/scenarios/seeds.long.test.ts";
+const LONGEST = ["test/sim/scenarios/seeds.long.test.ts", "test/sim/races/matrix.long.test.ts"];
 const FULL_SIZE = "test/sim/full-size/**/*.test.ts";
 const BOTH_SIZES = "test/sim/both-sizes/*.test.ts";
 const NOT_QUICK = ["**/*.{long,mocked}.test.ts", FULL_SIZE, BOTH_SIZES];
@@ -47,13 +47,13 @@ const GROUPS: readonly Readonly<Record<string, Kind>>[] = [
   { "quick-system": { ...system, include: ["test/system/quick/*.test.ts"] } },
   { "long-unit": { ...unit, include: ["test/unit/**/*.long.test.ts"] } },
   {
-    // Projects start in the order of their names. This file takes as long as all the others together.
-    "long-sim": { ...scaledDown, maxWorkers: 2, include: [SEEDS] },
+    // Projects start in the order of their names. A long file that starts last would leave a core idle.
+    "long-sim": { ...scaledDown, maxWorkers: 2, include: LONGEST },
     "long-sim-rest": {
       ...scaledDown,
       maxWorkers: 2,
       include: ["test/sim/**/*.long.test.ts", BOTH_SIZES],
-      exclude: [SEEDS],
+      exclude: LONGEST,
     },
     "long-sim-full-size": { ...fullSize, maxWorkers: 2, include: [FULL_SIZE] },
     "soak-sim-full-size": { ...fullSize, maxWorkers: 2, include: [BOTH_SIZES] },

@@ -1,7 +1,7 @@
 // A Vite plugin that bundles a test file with everything that it imports from this repository. Vitest's own
 // module runner turns each use of an imported name into a getter call, which the simulator pays for on every
-// event. In a bundle they are plain variables. Node.js loads the bundle itself, because Vite would take seconds
-// to transform it. Source maps keep stack traces pointing at the sources.
+// event. In a bundle they are plain variables. Node.js loads the bundle itself, because Vite would take
+// seconds to transform it. Source maps keep stack traces pointing at the sources.
 //
 // A bundled test cannot mock modules, and `import.meta.url` is the bundle's in every module.
 

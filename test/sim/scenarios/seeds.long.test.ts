@@ -31,7 +31,7 @@ const SLOW = [
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 
 let options: RunOptions;
-/** Encodes only the frames whose round trip is compared, which saves a fifth of the time and changes no event. */
+/** Encodes only the frames whose round trip is compared. That is faster, and changes no event. */
 let sampled: RunOptions;
 
 beforeAll(async () => {
