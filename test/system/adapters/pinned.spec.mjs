@@ -40,7 +40,9 @@ test.each([
   expect(await view.getEntry(key, { read: "quorum" })).toMatchObject({ pinned: true });
 });
 
-test("Pinned sessions outlive unpinned ones in a full node, and fail with ERR_FULL at half of it", async () => {
+test("Pinned sessions outlive unpinned ones in a full node, and fail with ERR_FULL at half of it", {
+  tags: "soak",
+}, async () => {
   const cache = await smallCache();
   const [pinned, plain] = [true, false].map(
     (pinned) => new RingholdStore({ cache, prefix: `${pinned}:`, pinned }),

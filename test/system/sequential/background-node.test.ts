@@ -212,7 +212,7 @@ describe.concurrent.for(["a member", "a local cache"])("Changed options of %s", 
   });
 });
 
-describe.concurrent("The local cache", () => {
+describe.concurrent("The local cache", { tags: "soak" }, () => {
   test.for([
     ["its pinned entries", "all"],
     ["the entries that a new eviction policy pins", "volatile"],

@@ -278,7 +278,7 @@ describe("A node with certificates", () => {
   });
 });
 
-describe("Certificates that change", () => {
+describe("Certificates that change", { tags: "soak" }, () => {
   test("are shown to new connections, while calls go on; a file that cannot be used changes nothing", async () => {
     const certificate = authority.issue("changing");
     const complaints: unknown[] = [];
