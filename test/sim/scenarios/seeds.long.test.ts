@@ -61,8 +61,8 @@ describe("a simulated cluster", () => {
     },
   );
 
-  test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", (seed) => {
-    const result = runOnce(seed, swarm, sampled);
+  test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", { tags: "soak" }, (seed) => {
+    const result = runOnce(seed, swarm, options);
 
     expectHolds(result);
     // A run in which almost no operation succeeds would pass the checkers without testing anything.

@@ -1,4 +1,5 @@
 // Stops five node processes at the same time, and restarts them from their snapshots.
+// @module-tag soak
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +22,7 @@ async function startCluster(folder: string): Promise<LocalCluster> {
 }
 
 test("get returns every entry after SIGKILL to all nodes", () => restartAfter("SIGKILL"));
-test("get returns every entry after SIGTERM to all nodes", { tags: "soak" }, () => restartAfter("SIGTERM"));
+test("get returns every entry after SIGTERM to all nodes", () => restartAfter("SIGTERM"));
 
 async function restartAfter(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-whole-"));
