@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { expectHolds, type RunOptions, runOnce, runSeed } from "../runner/run-seed.ts";
+import { expectHolds, type RunOptions, type RunResult, runOnce, runSeed } from "../runner/run-seed.ts";
 import { COMPARED_EVERY } from "../world/codec.ts";
 import { SCENARIOS, scenarioNamed } from "./index.ts";
 import { swarm } from "./swarm.ts";
@@ -50,7 +50,7 @@ describe("a simulated cluster", () => {
   });
 
   test("repeats a swarm of faults byte for byte", () => {
-    expectHolds(runSeed(SEED, swarm, options));
+    expectHoldsUnderLoad(runSeed(SEED, swarm, options));
   });
 
   test.each(SCENARIOS)(
@@ -62,10 +62,12 @@ describe("a simulated cluster", () => {
   );
 
   test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", { tags: "soak" }, (seed) => {
-    const result = runOnce(seed, swarm, options);
-
-    expectHolds(result);
-    // A run in which almost no operation succeeds would pass the checkers without testing anything.
-    expect(result.operations.ok).toBeGreaterThan(100);
+    expectHoldsUnderLoad(runOnce(seed, swarm, options));
   });
 });
+
+/** A run in which almost no operation succeeds would pass the checkers without testing anything. */
+function expectHoldsUnderLoad(result: RunResult): void {
+  expectHolds(result);
+  expect(result.operations.ok).toBeGreaterThan(100);
+}
