@@ -68,7 +68,9 @@ test("databases wait for the last node of 0.2.0, and its clients neither see nor
 
   await replace(ROOT);
   const oldCache = await open(old);
-  expect([await oldCache.get("a"), await listed(oldCache.keys())]).toEqual(["0", ["a"]]);
+  expect(await oldCache.get("a")).toBe("0");
+  // The client of 0.2.0 may list a key twice, also on a cluster of its own release.
+  expect(new Set(await listed(oldCache.keys()))).toEqual(new Set(["a"]));
   await oldCache.clear();
   expect(await oldCache.size()).toBe(0);
   const upgraded = await dial(2);
