@@ -163,6 +163,11 @@ export class SegmentLog {
     return this.#oldest[queue]!;
   }
 
+  /** How many segments were appended to any queue after this one. */
+  ageOf(segment: number): number {
+    return this.#lastRank - this.#ranks[segment]!;
+  }
+
   isClosed(segment: number): boolean {
     const queue = this.#queue[segment]!;
     return queue !== 0 && this.#open[queue] !== segment && this.#receiving[queue] !== segment;

@@ -12,6 +12,7 @@
 //
 // In the paper, only new arrivals push values out of the main queue. Values that nobody reads would then stay
 // for good while no new value is read soon after its write. So the main queue also gets a turn now and then.
+// That turn spares a segment until the store's size was written after it: LRU would keep its values as long.
 //
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
@@ -129,11 +130,18 @@ export class SegmentReclaimer {
 
   #maybeEvict(): boolean {
     const { log } = this.#recordTable;
-    const mainShare = log.liveBytes(MAIN) / this.#evictableBytes();
-    const isMainDue = mainShare >= 1 - SMALL_SHARE || this.#smallTurns * mainShare >= TURNOVERS_PER_PASS_MAX;
+    const isMainDue = this.#isMainDue();
     const oldest = log.oldest(isMainDue ? MAIN : SMALL);
     this.#smallTurns = isMainDue ? 0 : this.#smallTurns + 1;
     return oldest !== NONE && this.#begin(oldest, true);
+  }
+
+  #isMainDue(): boolean {
+    const { log } = this.#recordTable;
+    const mainShare = log.liveBytes(MAIN) / this.#evictableBytes();
+    if (mainShare >= 1 - SMALL_SHARE) return true;
+    const hasTurn = this.#smallTurns * mainShare >= TURNOVERS_PER_PASS_MAX;
+    return hasTurn && log.ageOf(log.oldest(MAIN)) >= this.#pool.countMax;
   }
 
   #maybeDropTombstones(): boolean {

@@ -77,4 +77,18 @@ describe("SegmentStore's eviction", () => {
 
     expect(application.held(popular) / popular.keys.length).toBeGreaterThan(0.95);
   });
+
+  test.each([0.2, 0.5])(
+    "keeps values that were read once and fill %d of it through a scan of its size",
+    (share) => {
+      const application = new Application();
+      const used = valuesOf("used", { size: 100, share });
+      application.read(used);
+      application.read(used);
+
+      application.read(valuesOf("scan", { size: 1_500, share: 1 }));
+
+      expect(application.held(used)).toBe(used.keys.length);
+    },
+  );
 });
