@@ -5,15 +5,15 @@ import type { Failure, GetReply } from "../core/messages/replies.ts";
 import type { Change } from "../core/messages/values.ts";
 import { fastMonotonicMs } from "../io/time/clock.ts";
 import { setImmediate } from "../io/time/real-timers.ts";
-import { ReadWindow } from "./concurrency-window.ts";
-import type { Answer, Keyspace, Waiter, Wanted } from "./keyspace.ts";
+import type { QueuedTransaction } from "./connection/session.ts";
+import type { Answer, Keyspace, Waiter, Wanted } from "./keyspace/keyspace.ts";
 import type { Ticket } from "./order/command-order.ts";
+import { ReadWindow } from "./order/concurrency-window.ts";
 import { type CommandSpec, isWrite } from "./protocol/command-table.ts";
 import { CommandError, errorOf, replyToError } from "./protocol/errors.ts";
 import { requireInt64 } from "./protocol/numbers.ts";
 import { ErrorReply, type Reply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
-import type { QueuedTransaction } from "./session.ts";
 
 export interface CallListener {
   /** Called once, when the call has its reply. */

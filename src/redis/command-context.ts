@@ -8,17 +8,17 @@ import type { Tracker } from "./caching/tracking.ts";
 import type { ClusterMap } from "./cluster-map.ts";
 import type { Call } from "./command-call.ts";
 import type { CommandStatistics } from "./command-statistics.ts";
-import type { Databases } from "./databases.ts";
-import type { KeyScan } from "./key-scan.ts";
-import type { CoreKeyspace } from "./keyspace.ts";
-import type { KeyspaceNotifications } from "./keyspace-notifications.ts";
+import type { Session } from "./connection/session.ts";
+import type { Databases } from "./keyspace/databases.ts";
+import type { KeyScan } from "./keyspace/key-scan.ts";
+import type { CoreKeyspace } from "./keyspace/keyspace.ts";
 import type { Reply } from "./protocol/reply.ts";
-import type { PubSub } from "./pub-sub.ts";
-import type { PubSubQueries } from "./pub-sub-queries.ts";
+import type { KeyspaceNotifications } from "./pub-sub/keyspace-notifications.ts";
+import type { PubSub } from "./pub-sub/pub-sub.ts";
+import type { PubSubQueries } from "./pub-sub/pub-sub-queries.ts";
 import type { ScriptCache } from "./scripts/script-cache.ts";
 import type { ScriptLog } from "./scripts/script-log.ts";
 import type { ScriptRunner } from "./scripts/script-runner.ts";
-import type { Session } from "./session.ts";
 
 /** Returns the counters that INFO reports, all zero. */
 export function newCounters() {

@@ -14,9 +14,9 @@ import { isSameAttributes, withAttributes } from "../../core/shared/entry-attrib
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { ask } from "../command-call.ts";
 import type { Services } from "../command-context.ts";
-import type { Keyspace } from "../keyspace.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import { type Attributed, storedContent } from "../keyspace/stored-content.ts";
 import { isOutage } from "../protocol/errors.ts";
-import { type Attributed, storedContent } from "../stored-content.ts";
 import type { KeyView, PendingWrite } from "./transaction-view.ts";
 
 /** Random names to try for a commit record that this node owns. A node outside the ring finds none. */

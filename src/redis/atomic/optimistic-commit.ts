@@ -21,7 +21,7 @@ import { missNeedsTombstone } from "../../core/replica/restore-tombstones.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { askAll } from "../command-call.ts";
 import type { Context, Services } from "../command-context.ts";
-import type { Keyspace } from "../keyspace.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { commitWrites, type Item, itemOf } from "./commit-writes.ts";
 import { confirmAbsence, deleteAbsent } from "./confirm-absence.ts";

@@ -24,12 +24,12 @@ import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../core/messa
 import { applyEdit, type CollectionLimits, excessOf } from "../../core/write/collection-edits.ts";
 import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
-import type { Got, Waiter } from "../keyspace.ts";
+import type { Got, Waiter } from "../keyspace/keyspace.ts";
+import type { Attributed } from "../keyspace/stored-content.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
-import type { Attributed } from "../stored-content.ts";
 
 /** A collection change that is sent as one write request, and a function that builds the Redis reply. */
 export interface NativeEdit {

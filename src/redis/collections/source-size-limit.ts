@@ -5,7 +5,7 @@ import { type Header, headerOf } from "../../core/collections/collection-format.
 import { OUTLINE } from "../../core/collections/selection.ts";
 import { askAll, type Call, failureOf } from "../command-call.ts";
 import type { Services } from "../command-context.ts";
-import type { Answer } from "../keyspace.ts";
+import type { Answer } from "../keyspace/keyspace.ts";
 import { keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { NOT_FOUND } from "../protocol/values.ts";

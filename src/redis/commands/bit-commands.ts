@@ -4,7 +4,7 @@
 import type { GetReply } from "../../core/messages/replies.ts";
 import { type Call, callAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
-import type { Waiter } from "../keyspace.ts";
+import type { Waiter } from "../keyspace/keyspace.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, type Reply } from "../protocol/reply.ts";

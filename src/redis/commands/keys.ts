@@ -10,7 +10,7 @@ import { METADATA_BYTES_MIN } from "../../core/shared/entry-metadata.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
-import type { Answer, Got, Keyspace, Waiter } from "../keyspace.ts";
+import type { Answer, Got, Keyspace, Waiter } from "../keyspace/keyspace.ts";
 import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
 import { parseInt64 } from "../protocol/numbers.ts";

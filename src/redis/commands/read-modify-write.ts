@@ -9,7 +9,7 @@ import type { Entry } from "../../core/messages/values.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import type { Call } from "../command-call.ts";
 import type { Context, KeyHandler } from "../command-context.ts";
-import type { Keyspace } from "../keyspace.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
 import { errorOf, replyToError } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { formatOf, stringOf } from "../protocol/values.ts";

@@ -5,7 +5,7 @@ import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import type { KeyView } from "../atomic/transaction-view.ts";
 import { askAll, failureOf, retryOnTimeout } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
-import type { Answer, Got, Waiter } from "../keyspace.ts";
+import type { Answer, Got, Waiter } from "../keyspace/keyspace.ts";
 import { specOf } from "../protocol/command-table.ts";
 import { errorOf, localFailure } from "../protocol/errors.ts";
 import { ErrorReply } from "../protocol/reply.ts";

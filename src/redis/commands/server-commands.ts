@@ -4,7 +4,7 @@ import { mayUse } from "../../base/connection/acl-grants.ts";
 import { DATABASE_COUNT } from "../../base/keys/redis-key-encoding.ts";
 import { type Context, type Handler, newCounters, type Services } from "../command-context.ts";
 import { SLOW_ENTRIES_MAX } from "../command-statistics.ts";
-import { keyCountsOf } from "../local-key-counts.ts";
+import { keyCountsOf } from "../keyspace/local-key-counts.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";

@@ -4,10 +4,10 @@
 import { PREFIXES_MAX } from "../caching/tracking.ts";
 import type { Call } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
+import type { Session, Tracking } from "../connection/session.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern } from "../protocol/glob.ts";
 import { MapReply, OK, type Reply, SetReply } from "../protocol/reply.ts";
-import type { Session, Tracking } from "../session.ts";
 
 interface Options {
   isBroadcast: boolean;

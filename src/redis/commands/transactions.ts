@@ -16,11 +16,11 @@ import { runAtomically } from "../atomic/group-commit.ts";
 import { canWriteSeveral, versionsOf } from "../atomic/optimistic-commit.ts";
 import { Call, type CallListener } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
-import type { Keyspace } from "../keyspace.ts";
+import { endTransaction, type Queued } from "../connection/session.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
-import { endTransaction, type Queued } from "../session.ts";
 
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
 const BLOCKING_MS_MAX = 5;

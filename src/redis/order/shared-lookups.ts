@@ -12,7 +12,7 @@
 import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Change } from "../../core/messages/values.ts";
 import { type Call, copyOf } from "../command-call.ts";
-import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace.ts";
+import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
 import type { RequestMetrics } from "../server-dependencies.ts";
 import type { ReplyBudget } from "./reply-budget.ts";
 

@@ -8,9 +8,9 @@ import { KeyView } from "../atomic/transaction-view.ts";
 import { Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import { runHandler, runOne } from "../commands/transactions.ts";
-import { isPlainWrite } from "../ordered-writes.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
+import { isPlainWrite } from "./ordered-writes.ts";
 
 /** Fewer writes are stored one by one, so that each has its own keyspace notification. */
 const WRITES_MIN = 8;

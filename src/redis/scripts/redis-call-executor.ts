@@ -4,7 +4,6 @@
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { EditQueue } from "../atomic/edit-queue.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
-import { checkAccess } from "../authorization.ts";
 import { COLLECTION_COMMANDS } from "../collections/collection-command-registry.ts";
 import { keyHandlerOf } from "../collections/collection-command-runner.ts";
 import { Call } from "../command-call.ts";
@@ -12,7 +11,8 @@ import { type KeyHandler, newCounters } from "../command-context.ts";
 import { BIT_COMMANDS } from "../commands/bit-commands.ts";
 import { KEY_COMMANDS } from "../commands/keys.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
-import type { Answer } from "../keyspace.ts";
+import { checkAccess } from "../connection/authorization.ts";
+import type { Answer } from "../keyspace/keyspace.ts";
 import {
   COMMANDS,
   type CommandSpec,
@@ -28,8 +28,8 @@ import { Request } from "../protocol/request.ts";
 import { keyOfClient, NOT_FOUND } from "../protocol/values.ts";
 import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
 import { SCRIPT_KEYS_MAX } from "./limits.ts";
-import type { LuaValue } from "./lua.ts";
-import { formatNumber } from "./number-format.ts";
+import type { LuaValue } from "./lua/lua.ts";
+import { formatNumber } from "./lua/number-format.ts";
 import {
   type Listing,
   listingKey,

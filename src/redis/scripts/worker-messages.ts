@@ -4,7 +4,7 @@
 
 import type { Access } from "../../io/links/link.ts";
 import type { PendingWrite } from "../atomic/transaction-view.ts";
-import type { Got } from "../keyspace.ts";
+import type { Got } from "../keyspace/keyspace.ts";
 import type { Protocol } from "../protocol/reply.ts";
 
 /** Indexes in the `Int32Array` that the thread writes and the main thread reads. */

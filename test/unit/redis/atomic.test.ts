@@ -11,7 +11,7 @@ import type { AtomicRun } from "../../../src/redis/atomic/optimistic-commit.ts";
 import { KeyView } from "../../../src/redis/atomic/transaction-view.ts";
 import { ask } from "../../../src/redis/command-call.ts";
 import type { Context } from "../../../src/redis/command-context.ts";
-import type { Keyspace, Waiter } from "../../../src/redis/keyspace.ts";
+import type { Keyspace, Waiter } from "../../../src/redis/keyspace/keyspace.ts";
 
 const NOW_MS = 1_000_000;
 const NO_QUORUM: Failure = {

@@ -4,7 +4,7 @@ import { EditQueue } from "../../../src/redis/atomic/edit-queue.ts";
 import { Call } from "../../../src/redis/command-call.ts";
 import type { Context } from "../../../src/redis/command-context.ts";
 import { KEY_COMMANDS } from "../../../src/redis/commands/keys.ts";
-import type { Keyspace } from "../../../src/redis/keyspace.ts";
+import type { Keyspace } from "../../../src/redis/keyspace/keyspace.ts";
 import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
 import { Request } from "../../../src/redis/protocol/request.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { GroupDelete, type GroupDeletePlan } from "../../../src/redis/atomic/group-delete.ts";
-import type { Answer } from "../../../src/redis/keyspace.ts";
+import type { Answer } from "../../../src/redis/keyspace/keyspace.ts";
 import { localFailure } from "../../../src/redis/protocol/errors.ts";
 
 const PLAN: GroupDeletePlan = {

@@ -7,7 +7,7 @@ import { scanSlots } from "../../../src/core/read/key-scan.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { KeyScan, type KeyScanPorts } from "../../../src/redis/key-scan.ts";
+import { KeyScan, type KeyScanPorts } from "../../../src/redis/keyspace/key-scan.ts";
 import { localFailure } from "../../../src/redis/protocol/errors.ts";
 
 const IDS = ["a", "b", "c"] as MemberId[];

@@ -8,7 +8,7 @@ import { Call } from "../../../src/redis/command-call.ts";
 import type { Context } from "../../../src/redis/command-context.ts";
 import { KEY_COMMANDS } from "../../../src/redis/commands/keys.ts";
 import { STRING_COMMANDS } from "../../../src/redis/commands/strings.ts";
-import type { Keyspace, Waiter } from "../../../src/redis/keyspace.ts";
+import type { Keyspace, Waiter } from "../../../src/redis/keyspace/keyspace.ts";
 import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
 import { ErrorReply, type Reply } from "../../../src/redis/protocol/reply.ts";
 import { Request } from "../../../src/redis/protocol/request.ts";

@@ -12,7 +12,7 @@ import { RecordTable } from "../../../../src/core/store/record-table.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../../../src/index.ts";
 import { EditQueue } from "../../../../src/redis/atomic/edit-queue.ts";
 import { KeyView } from "../../../../src/redis/atomic/transaction-view.ts";
-import { Connection } from "../../../../src/redis/connection.ts";
+import { Connection } from "../../../../src/redis/connection/connection.ts";
 import type { RawRedis } from "../../../support/raw-redis.ts";
 import {
   closeDialled,

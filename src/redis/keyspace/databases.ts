@@ -1,14 +1,14 @@
 // Commands on a whole numbered database (see Redis' SELECT): listing, counting and flushing its keys.
 // Commands on single keys do not use this file: `Request.key` adds the database's prefix to each key.
 
-import { databaseOf, databasePrefix, headOfKey, isShortenedKey } from "../base/keys/redis-key-encoding.ts";
-import { longKeyIn } from "../io/long-redis-keys.ts";
-import { ask, askAll, failureOf } from "./command-call.ts";
+import { databaseOf, databasePrefix, headOfKey, isShortenedKey } from "../../base/keys/redis-key-encoding.ts";
+import { longKeyIn } from "../../io/long-redis-keys.ts";
+import { ask, askAll, failureOf } from "../command-call.ts";
+import { CommandError, errorOf } from "../protocol/errors.ts";
+import { REPLY_BYTES_MAX } from "../protocol/reply.ts";
+import { NO_BYTES } from "../protocol/values.ts";
 import type { KeyScan, Page } from "./key-scan.ts";
 import type { Answer, CoreKeyspace } from "./keyspace.ts";
-import { CommandError, errorOf } from "./protocol/errors.ts";
-import { REPLY_BYTES_MAX } from "./protocol/reply.ts";
-import { NO_BYTES } from "./protocol/values.ts";
 
 /** Selects the keys that SCAN or KEYS lists: a database and a key prefix. */
 export interface KeyRange {

@@ -9,18 +9,18 @@
 // returned. Each node caches the keys of its recent cursors. On a cache miss, it searches the slot for the
 // first key with that hash. A page must not end at a later key with the same hash, or the scan would loop.
 
-import { type Hashes, slotOfKey } from "../base/hashing/hash.ts";
-import { allSlots, SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { HASH_ORDER, PATCHES } from "../core/messages/capabilities.ts";
-import { SCAN_KEYS_MAX, SLOTS_MAX } from "../core/messages/limits.ts";
-import { hashCursor, hashOfCursor, inKeyOrder, isHashCursor } from "../core/read/hash-cursor.ts";
-import { SCAN_HEADS_MAX } from "../core/read/key-scan.ts";
-import { nodeRouting, type ScanBatch, ScanPlanner } from "../core/read/scan-planner.ts";
-import type { Ring } from "../core/ring/ring.ts";
-import { sleep } from "../io/time/real-timers.ts";
-import { ask, failureOf } from "./command-call.ts";
+import { type Hashes, slotOfKey } from "../../base/hashing/hash.ts";
+import { allSlots, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { HASH_ORDER, PATCHES } from "../../core/messages/capabilities.ts";
+import { SCAN_KEYS_MAX, SLOTS_MAX } from "../../core/messages/limits.ts";
+import { hashCursor, hashOfCursor, inKeyOrder, isHashCursor } from "../../core/read/hash-cursor.ts";
+import { SCAN_HEADS_MAX } from "../../core/read/key-scan.ts";
+import { nodeRouting, type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
+import type { Ring } from "../../core/ring/ring.ts";
+import { sleep } from "../../io/time/real-timers.ts";
+import { ask, failureOf } from "../command-call.ts";
+import { CommandError, errorOf, localFailure } from "../protocol/errors.ts";
 import type { Answer, CoreKeyspace, Waiter } from "./keyspace.ts";
-import { CommandError, errorOf, localFailure } from "./protocol/errors.ts";
 
 /** One page of a scan: its keys, and the cursor for the next page, which is 0 when the scan is complete. */
 export interface Page {

@@ -4,7 +4,7 @@
 // A large message is serialized once and counted once, however many connections it waits for.
 
 import type { Writable } from "node:stream";
-import { type Protocol, type Reply, ReplyWriter } from "./protocol/reply.ts";
+import { type Protocol, type Reply, ReplyWriter } from "../protocol/reply.ts";
 
 /** Unsent bytes above which one connection is closed, as in Redis. */
 const CONNECTION_BYTES_MAX = 32 * 1024 * 1024;

@@ -6,19 +6,19 @@
 // transaction aborts, its writes run one at a time.
 
 import { randomUUID } from "node:crypto";
-import type { Want } from "../core/messages/requests.ts";
-import type { Change, ReadMode, TransactionItem } from "../core/messages/values.ts";
-import { changeBytes } from "../core/replica/compute-write-effect.ts";
-import { recordKeyOf } from "../core/replica/write-intents.ts";
-import { monotonicMs } from "../io/time/clock.ts";
-import { queueMicrotask } from "../io/time/real-timers.ts";
-import { TRANSACTION_KEYS_MAX } from "../wire/limits.ts";
-import { ask, askAll, failureOf } from "./command-call.ts";
-import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
-import type { CommandSpec } from "./protocol/command-table.ts";
-import { errorOf, isOutage, localFailure, notRunAfter } from "./protocol/errors.ts";
-import type { Request } from "./protocol/request.ts";
-import { NOT_FOUND } from "./protocol/values.ts";
+import type { Want } from "../../core/messages/requests.ts";
+import type { Change, ReadMode, TransactionItem } from "../../core/messages/values.ts";
+import { changeBytes } from "../../core/replica/compute-write-effect.ts";
+import { recordKeyOf } from "../../core/replica/write-intents.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
+import { queueMicrotask } from "../../io/time/real-timers.ts";
+import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
+import { ask, askAll, failureOf } from "../command-call.ts";
+import type { Answer, Keyspace, Waiter } from "../keyspace/keyspace.ts";
+import type { CommandSpec } from "../protocol/command-table.ts";
+import { errorOf, isOutage, localFailure, notRunAfter } from "../protocol/errors.ts";
+import type { Request } from "../protocol/request.ts";
+import { NOT_FOUND } from "../protocol/values.ts";
 
 /** Fewer writes than this cost less one at a time than in a transaction. */
 const BATCH_MIN = 8;

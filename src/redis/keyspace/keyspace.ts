@@ -12,13 +12,13 @@
 //    (`base/keys/redis-key-encoding.ts`).
 // 5. Before the first write to a database other than 0, all nodes are told that such databases are in use.
 
-import type { MemberId } from "../base/ids.ts";
-import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/keys/redis-key-encoding.ts";
-import { IdTable } from "../base/structures/id-table.ts";
-import { codeUnitAt } from "../base/text/code-units.ts";
-import type { ClusterView } from "../core/cluster/cluster-view.ts";
-import { DATABASES } from "../core/messages/capabilities.ts";
-import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
+import type { MemberId } from "../../base/ids.ts";
+import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../../base/keys/redis-key-encoding.ts";
+import { IdTable } from "../../base/structures/id-table.ts";
+import { codeUnitAt } from "../../base/text/code-units.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import { DATABASES } from "../../core/messages/capabilities.ts";
+import type { ClientReply, Failure, GetReply } from "../../core/messages/replies.ts";
 import type {
   ClientRequest,
   CountDatabaseRequest,
@@ -26,23 +26,23 @@ import type {
   ScanOwnedRequest,
   ScanRequest,
   Want,
-} from "../core/messages/requests.ts";
-import type { Change, Entry, ReadMode, ReadScope, WriteMode } from "../core/messages/values.ts";
-import { NOT_ALONE } from "../core/read/reads.ts";
-import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
-import { attributesOf } from "../core/shared/entry-attributes.ts";
-import { bareValue, dataVersionOf, freshUntil, hasMetadata } from "../core/shared/entry-metadata.ts";
-import type { Input } from "../core/state-machine.ts";
-import { IN_USE_VERSION } from "../core/store/invalidation-table.ts";
-import { HEAD } from "../core/store/value-head.ts";
-import { PREPARE_MS_MAX } from "../core/transactions/commit-coordinator.ts";
-import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";
-import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
-import type { CollectionDrafts } from "./atomic/collection-drafts.ts";
+} from "../../core/messages/requests.ts";
+import type { Change, Entry, ReadMode, ReadScope, WriteMode } from "../../core/messages/values.ts";
+import { NOT_ALONE } from "../../core/read/reads.ts";
+import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
+import { attributesOf } from "../../core/shared/entry-attributes.ts";
+import { bareValue, dataVersionOf, freshUntil, hasMetadata } from "../../core/shared/entry-metadata.ts";
+import type { Input } from "../../core/state-machine.ts";
+import { IN_USE_VERSION } from "../../core/store/invalidation-table.ts";
+import { HEAD } from "../../core/store/value-head.ts";
+import { PREPARE_MS_MAX } from "../../core/transactions/commit-coordinator.ts";
+import { isLongKey, storedChangeOf, storedKeyOf } from "../../io/long-redis-keys.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
+import type { CollectionDrafts } from "../atomic/collection-drafts.ts";
+import { localFailure } from "../protocol/errors.ts";
+import { NO_BYTES, NOT_FOUND } from "../protocol/values.ts";
+import type { RequestMetrics } from "../server-dependencies.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
-import { localFailure } from "./protocol/errors.ts";
-import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
-import type { RequestMetrics } from "./server-dependencies.ts";
 import { type Attributed, storedContent } from "./stored-content.ts";
 
 /** A read's result. It has no attributes if the read wanted only the value or its existence. */

@@ -1,11 +1,11 @@
 // Commands see values without metadata. This file puts it back on a value that a command stores.
 
-import { databaseOf } from "../base/keys/redis-key-encoding.ts";
-import type { ClusterView } from "../core/cluster/cluster-view.ts";
-import { DATA_VERSIONS } from "../core/messages/capabilities.ts";
-import type { Content } from "../core/messages/values.ts";
-import { type Attributes, withAttributes } from "../core/shared/entry-attributes.ts";
-import { isLongKey } from "../io/long-redis-keys.ts";
+import { databaseOf } from "../../base/keys/redis-key-encoding.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import { DATA_VERSIONS } from "../../core/messages/capabilities.ts";
+import type { Content } from "../../core/messages/values.ts";
+import { type Attributes, withAttributes } from "../../core/shared/entry-attributes.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
 
 /** What goes beside a value, from a read to a `put`. */
 export interface Attributed {

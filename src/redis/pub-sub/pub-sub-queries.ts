@@ -5,12 +5,12 @@
 // A node counts as having no subscribers if it does not answer within `ANSWER_MS_MAX`, or if its release is
 // too old to support the query.
 
-import type { MemberId } from "../base/ids.ts";
-import { LISTENED_MAX } from "../core/messages/limits.ts";
-import type { ListenedTo, Listeners, Listening, ShardListeners } from "../core/messages/redis-server.ts";
-import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
-import { CommandError } from "./protocol/errors.ts";
-import { globOf } from "./protocol/glob.ts";
+import type { MemberId } from "../../base/ids.ts";
+import { LISTENED_MAX } from "../../core/messages/limits.ts";
+import type { ListenedTo, Listeners, Listening, ShardListeners } from "../../core/messages/redis-server.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
+import { CommandError } from "../protocol/errors.ts";
+import { globOf } from "../protocol/glob.ts";
 import { channelBytes, channelText, type PubSub } from "./pub-sub.ts";
 
 /** Timeout for another node's answer. Waiting until that node is declared dead would take too long. */

@@ -1,9 +1,9 @@
 // The figures of INFO keyspace, for the keys that this node stores.
 
-import { SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { databaseOf } from "../base/keys/redis-key-encoding.ts";
-import { isPrepared, isRecordKey } from "../core/store/entry.ts";
-import type { Store } from "../core/store/store.ts";
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { databaseOf } from "../../base/keys/redis-key-encoding.ts";
+import { isPrepared, isRecordKey } from "../../core/store/entry.ts";
+import type { Store } from "../../core/store/store.ts";
 
 /** As in Redis, the average TTL is an estimate. It is 0 if none of this many entries has a TTL. */
 const SAMPLE_MAX = 256;

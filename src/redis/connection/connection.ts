@@ -13,19 +13,16 @@
 //    Otherwise each would wait for its own deadline in turn, and could overtake the failed one.
 
 import type { Socket } from "node:net";
-import type { ReadBarrier } from "../io/flow-control/read-barrier.ts";
-import { type Access, OPEN_ACCESS } from "../io/links/link.ts";
-import { ignoreError } from "../io/network/ignore-socket-error.ts";
-import { fastMonotonicMs } from "../io/time/clock.ts";
-import { clearTimeout, nextTurn, setTimeout } from "../io/time/real-timers.ts";
-import { checkAccess } from "./authorization.ts";
-import { Call, type CallListener, STARTED_AT_ONCE } from "./command-call.ts";
-import type { Context, Handler, Services } from "./command-context.ts";
-import type { Command } from "./command-registry.ts";
-import { runHandler } from "./commands/transactions.ts";
-import { ReadWindow } from "./concurrency-window.ts";
-import { endSocket } from "./graceful-close.ts";
-import type { Keyspace } from "./keyspace.ts";
+import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
+import { type Access, OPEN_ACCESS } from "../../io/links/link.ts";
+import { ignoreError } from "../../io/network/ignore-socket-error.ts";
+import { fastMonotonicMs } from "../../io/time/clock.ts";
+import { clearTimeout, nextTurn, setTimeout } from "../../io/time/real-timers.ts";
+import { Call, type CallListener, STARTED_AT_ONCE } from "../command-call.ts";
+import type { Context, Handler, Services } from "../command-context.ts";
+import type { Command } from "../command-registry.ts";
+import { runHandler } from "../commands/transactions.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
 import {
   ALONE,
   type ClaimRules,
@@ -33,14 +30,15 @@ import {
   NO_KEYS,
   PLAIN_WRITE,
   transactionClaim,
-} from "./order/command-claims.ts";
-import { type Claim, CommandOrder } from "./order/command-order.ts";
-import { HoldUpMeter } from "./order/hold-up-meter.ts";
-import { ReplyBudget } from "./order/reply-budget.ts";
-import { SharedLookups } from "./order/shared-lookups.ts";
-import { maybeCoalesce, type Runnable } from "./order/write-coalescing.ts";
-import { type BatchPolicy, isPlainWrite, OrderedWrites } from "./ordered-writes.ts";
-import { type CommandSpec, fitsArity, isOnData, isWrite } from "./protocol/command-table.ts";
+} from "../order/command-claims.ts";
+import { type Claim, CommandOrder } from "../order/command-order.ts";
+import { ReadWindow } from "../order/concurrency-window.ts";
+import { HoldUpMeter } from "../order/hold-up-meter.ts";
+import { type BatchPolicy, isPlainWrite, OrderedWrites } from "../order/ordered-writes.ts";
+import { ReplyBudget } from "../order/reply-budget.ts";
+import { SharedLookups } from "../order/shared-lookups.ts";
+import { maybeCoalesce, type Runnable } from "../order/write-coalescing.ts";
+import { type CommandSpec, fitsArity, isOnData, isWrite } from "../protocol/command-table.ts";
 import {
   errorOf,
   inNoDatabase,
@@ -50,8 +48,8 @@ import {
   selectError,
   unknownCommand,
   wrongArity,
-} from "./protocol/errors.ts";
-import { parseInt64 } from "./protocol/numbers.ts";
+} from "../protocol/errors.ts";
+import { parseInt64 } from "../protocol/numbers.ts";
 import {
   bytesOf,
   ErrorReply,
@@ -60,11 +58,13 @@ import {
   QUEUED,
   type Reply,
   ReplyWriter,
-} from "./protocol/reply.ts";
-import { Request } from "./protocol/request.ts";
-import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
+} from "../protocol/reply.ts";
+import { Request } from "../protocol/request.ts";
+import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "../protocol/request-parser.ts";
+import type { RequestMetrics } from "../server-dependencies.ts";
+import { checkAccess } from "./authorization.ts";
+import { endSocket } from "./graceful-close.ts";
 import type { PushBacklog } from "./push-backlog.ts";
-import type { RequestMetrics } from "./server-dependencies.ts";
 import { isSubscriber, type Queued, type Session, type Tracking, takeTransaction } from "./session.ts";
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */

@@ -3,7 +3,7 @@
 // timeout.
 
 import type { Socket } from "node:net";
-import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
 /** Ends the socket, and destroys it if it is still open after `msMax`. Further input is discarded. */
 export function endSocket(socket: Socket, msMax: number): void {

@@ -5,30 +5,30 @@
 // subscribes to such a channel. If changes may have been missed, it publishes a message on
 // `__ringhold__:gap`, because Redis has no notification for that case.
 
-import { mayUseKey } from "../base/connection/acl-grants.ts";
-import type { MemberId } from "../base/ids.ts";
-import type { ClusterView } from "../core/cluster/cluster-view.ts";
+import { mayUseKey } from "../../base/connection/acl-grants.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import {
   type Addressee,
   ClusterSubscription,
   FOLLOWER_TICK_MS,
   type Poll,
-} from "../core/feeds/cluster-subscription.ts";
-import { EVENTS } from "../core/messages/capabilities.ts";
-import type { FeedItem, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
+} from "../../core/feeds/cluster-subscription.ts";
+import { EVENTS } from "../../core/messages/capabilities.ts";
+import type { FeedItem, PollReply, PollRequest } from "../../core/messages/subscriptions.ts";
 import {
   clearInterval,
   clearTimeout,
   queueMicrotask,
   setInterval,
   setTimeout,
-} from "../io/time/real-timers.ts";
+} from "../../io/time/real-timers.ts";
+import type { Session } from "../connection/session.ts";
+import { CommandError } from "../protocol/errors.ts";
+import { unescapedKey } from "../protocol/values.ts";
 import { notificationOf } from "./key-change-to-notification.ts";
 import { GAP_CHANNEL, NotificationFlags } from "./notification-channels.ts";
-import { CommandError } from "./protocol/errors.ts";
-import { unescapedKey } from "./protocol/values.ts";
 import type { PubSub } from "./pub-sub.ts";
-import type { Session } from "./session.ts";
 
 /**
  * How long SUBSCRIBE waits for all nodes to start reporting key changes. On timeout it succeeds anyway, and a

@@ -1,10 +1,10 @@
 // The per-connection state of a Redis client, as command handlers, Pub/Sub and client-side caching see it.
 // `Connection` implements it.
 
-import type { Access } from "../io/links/link.ts";
-import type { CommandSpec } from "./protocol/command-table.ts";
-import type { Protocol, Reply } from "./protocol/reply.ts";
-import type { Request } from "./protocol/request.ts";
+import type { Access } from "../../io/links/link.ts";
+import type { CommandSpec } from "../protocol/command-table.ts";
+import type { Protocol, Reply } from "../protocol/reply.ts";
+import type { Request } from "../protocol/request.ts";
 
 /** A command queued between MULTI and EXEC. */
 export interface Queued {

@@ -1,11 +1,11 @@
 // Converts a key change that a node reported into a Redis keyspace notification: database, key and event
 // name. Nodes report values, not commands, so all writes to one type get the same event name, such as `hset`.
 
-import { clientKeyOf, databaseOf, isShortenedKey } from "../base/keys/redis-key-encoding.ts";
-import { type CollectionKind, collectionKindOf } from "../core/collections/collection-format.ts";
-import type { FeedItem } from "../core/messages/subscriptions.ts";
-import { bareValue } from "../core/shared/entry-metadata.ts";
-import { longKeyIn } from "../io/long-redis-keys.ts";
+import { clientKeyOf, databaseOf, isShortenedKey } from "../../base/keys/redis-key-encoding.ts";
+import { type CollectionKind, collectionKindOf } from "../../core/collections/collection-format.ts";
+import type { FeedItem } from "../../core/messages/subscriptions.ts";
+import { bareValue } from "../../core/shared/entry-metadata.ts";
+import { longKeyIn } from "../../io/long-redis-keys.ts";
 import type { NotificationFlags } from "./notification-channels.ts";
 
 /** The name of an event in Redis, and the flag of `notify-keyspace-events` that enables it. */

@@ -12,13 +12,13 @@ import {
   mayUse,
   mayUseAllKeys,
   mayUseKey,
-} from "../base/connection/acl-grants.ts";
-import type { Access } from "../io/links/link.ts";
-import { isNotificationChannel } from "./notification-channels.ts";
-import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
-import { globPrefix } from "./protocol/glob.ts";
-import { ErrorReply } from "./protocol/reply.ts";
-import type { Request } from "./protocol/request.ts";
+} from "../../base/connection/acl-grants.ts";
+import type { Access } from "../../io/links/link.ts";
+import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
+import { globPrefix } from "../protocol/glob.ts";
+import { ErrorReply } from "../protocol/reply.ts";
+import type { Request } from "../protocol/request.ts";
+import { isNotificationChannel } from "../pub-sub/notification-channels.ts";
 
 /** Permissions needed by commands for which Redis' `readonly` and `write` flags are not precise enough. */
 const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {

@@ -1,7 +1,7 @@
 // The output buffer of `cmsgpack.pack` and `struct.pack`. It lies outside the Lua VM's memory, so it needs
 // its own size limit.
 
-import { SCRIPT_BYTES_MAX } from "./limits.ts";
+import { SCRIPT_BYTES_MAX } from "../limits.ts";
 import { LuaBroken } from "./lua-stack.ts";
 
 /** Initial buffer size, small enough to be allocated from Node's buffer pool. */

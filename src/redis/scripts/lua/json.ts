@@ -1,7 +1,7 @@
 // Converts Lua values to and from JSON, with the same formatting as the `cjson` library in Redis. Strings are
 // bytes, so invalid UTF-8 survives a round trip.
 
-import { codeUnitAt } from "../../base/text/code-units.ts";
+import { codeUnitAt } from "../../../base/text/code-units.ts";
 import { LUA_NULL, LuaError, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
 import { formatNumber } from "./number-format.ts";
 

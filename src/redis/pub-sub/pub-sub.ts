@@ -5,13 +5,13 @@
 // Shard channels (SSUBSCRIBE) are a separate namespace without patterns. Their messages are broadcast too,
 // because a client may subscribe on any node.
 
-import type { Subscribers } from "../core/feeds/pub-sub-channels.ts";
-import type { Publish, ShardPublish } from "../core/messages/redis-server.ts";
+import type { Subscribers } from "../../core/feeds/pub-sub-channels.ts";
+import type { Publish, ShardPublish } from "../../core/messages/redis-server.ts";
+import type { Session } from "../connection/session.ts";
+import { type Glob, globOf } from "../protocol/glob.ts";
+import { PushReply } from "../protocol/reply.ts";
+import { byteText } from "../protocol/values.ts";
 import { isNotificationChannel, isNotificationPattern } from "./notification-channels.ts";
-import { type Glob, globOf } from "./protocol/glob.ts";
-import { PushReply } from "./protocol/reply.ts";
-import { byteText } from "./protocol/values.ts";
-import type { Session } from "./session.ts";
 
 /** Limit on the channel and pattern subscriptions of one connection; more are refused. */
 export const SUBSCRIPTIONS_MAX = 10_000;
