@@ -2,6 +2,7 @@
 // - `npm test`: the projects named quick-*, with the small budget of test/support/budget.ts.
 // - `npm run test:long`: quick-* and long-*, without the tests tagged `soak`.
 // - `npm run test:soak`: everything.
+// `npm run lint` runs the project `style`.
 
 import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from "vitest/config";
 import type { ProjectConfig } from "vitest/node";
@@ -40,6 +41,7 @@ const NOT_QUICK = ["**/*.{long,mocked}.test.ts", FULL_SIZE, BOTH_SIZES];
 /** The projects of one group run side by side, and the groups in ascending order. */
 const GROUPS: readonly Readonly<Record<string, Kind>>[] = [
   {
+    style: { ...unit, include: ["test/style/*.test.ts"] },
     "quick-unit": { ...unit, include: ["test/unit/**/*.test.ts"], exclude: NOT_QUICK },
     "quick-mocked": { include: ["test/{unit,sim}/**/*.mocked.test.ts"] },
     "quick-sim": { ...scaledDown, include: ["test/sim/**/*.test.ts"], exclude: NOT_QUICK },

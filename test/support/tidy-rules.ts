@@ -1,17 +1,10 @@
-// The project's style and layering rules, as functions from source texts to violations. `tidy.test.ts`
-// applies them to the project, and also to deliberate violations to show that each rule works.
+// The project's rules on layers, determinism and frequently run code, as functions from source texts to
+// violations. `tidy.test.ts` applies them to the project, and to deliberate violations. Rules of style are in
+// test/style.
 
 import { posix } from "node:path";
-import { findImports, lineOf, type SourceText, scanSource } from "./source-text.ts";
-
-/** Source files by path from the project's root, with forward slashes. */
-export type Sources = ReadonlyMap<string, string>;
-
-interface File extends SourceText {
-  readonly path: string;
-}
-
-type Rule = (file: File, files: readonly File[]) => readonly string[];
+import { applyRules, at, type File, findAll, isAdapter, type Rule, type Sources } from "./source-rules.ts";
+import { findImports, scanSource } from "./source-text.ts";
 
 /** What each layer may import. Imports go one way, and server and client never import each other. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
@@ -133,8 +126,7 @@ const RING_MATH = /(?<![.\w$#])Math\s*\.\s*(?!(?:floor|ceil|imul|min|max|abs|tru
 
 /** All violations in the given files, one line each: `path:line: what`. */
 export function checkSources(sources: Sources): string[] {
-  const files = [...sources].map(([path, text]) => ({ path, ...scanSource(text) }));
-  return files.flatMap((file) => RULES.flatMap((rule) => rule(file, files)));
+  return applyRules(RULES, sources);
 }
 
 /** Import cycles among the files, type imports included, one line each. */
@@ -163,7 +155,6 @@ export function checkTests(sources: Sources): string[] {
     ...(file.path.endsWith(".mocked.test.ts")
       ? []
       : findAll(file, file.code, /\bvi\.(?:mock|resetModules)\(/g, "must be named *.mocked.test.ts")),
-    ...COMMON_RULES.flatMap((rule) => rule(file, files)),
   ]);
 }
 
@@ -289,36 +280,9 @@ const realTime: Rule = (file, files) => {
   ];
 };
 
-const isAdapter = ({ path }: File): boolean => path.startsWith("src/adapters/");
-
 const ringMath: Rule = (file) =>
   file.path.startsWith("src/core/ring/")
     ? findAll(file, file.code, RING_MATH, "a ring counts in integers")
-    : [];
-
-/** Forbids default exports, except in adapters: the libraries that load those dictate their exports. */
-const namedExports: Rule = (file) =>
-  file.path.startsWith("src/") && !isAdapter(file)
-    ? findAll(file, file.code, /\bexport\s+default\b|\bexport\s*=/g, "exports without a name")
-    : [];
-
-/** Files of functions, whose one class is only a helper. */
-const HELPER_CLASS_FILES: readonly string[] = ["src/core/collections/collection-format.ts"];
-
-/** A file that exports one class has its name. A file with several is named for what they have in common. */
-const classNames: Rule = (file) => {
-  if (!/^src\/(?:core|client)\//.test(file.path) || HELPER_CLASS_FILES.includes(file.path)) return [];
-  const [only, ...others] = file.code.matchAll(/\bexport class (\w+)/g);
-  if (only === undefined || others.length > 0) return [];
-  return only[1]!.toLowerCase() === posix.basename(file.path, ".ts").replaceAll("-", "")
-    ? []
-    : [at(file, only.index, `class ${only[1]} does not have the name of its file`)];
-};
-
-const oneBarrel: Rule = (file) =>
-  file.path.startsWith("src/") &&
-  !["src/index.ts", "src/client-only.ts", "src/edge.ts", "src/testing/index.ts"].includes(file.path)
-    ? findAll(file, file.code, /\bexport\s+(?:type\s+)?[{*]/g, "re-exports; only src/index.ts may")
     : [];
 
 /** Forbids private getters: Node 20 leaves optimized code to call one, but inlines a private method. */
@@ -339,39 +303,6 @@ const noHoles: Rule = (file) =>
     ? findAll(file, file.code, /\bnew Array\b[^(]*\([^()]+\)(?!\s*\.fill)/g, "does not use filledArray")
     : [];
 
-const opensWithComment: Rule = (file) =>
-  /^(?:#!.*\n\s*)?(?:\/\/|\/\*)/.test(file.text) ? [] : [at(file, 0, "does not open with a comment")];
-
-const noAny: Rule = (file) => findAll(file, file.code, /(?<![.\w$#])any\b(?!\s*\??[:(])/g, "says any");
-
-const noIgnores: Rule = (file) => {
-  // Tests may use the expect-error directive, to pass values that the types forbid. The directive names are
-  // assembled from parts, so that this file does not violate its own rule.
-  const names = ["ignore", "nocheck", ...(file.path.startsWith("test/") ? [] : ["expect-error"])];
-  const ignore = new RegExp(`@ts-(?:${names.join("|")})\\b`, "g");
-  const silent = new RegExp(`${"biome"}-ignore[^:\\n]*(?::\\s*)?$`, "gm");
-  return [
-    ...findAll(file, file.text, ignore, "turns the compiler off"),
-    ...findAll(file, file.text, silent, "turns the linter off without a reason"),
-  ];
-};
-
-/** The maximum width of a line with a comment. The formatter applies the same limit to code. */
-const COMMENT_WIDTH_MAX = 110;
-
-/** Limits the width of comments. Linter directives and lines with a single long word are exempt. */
-const narrowComments: Rule = (file) => {
-  const without = file.withoutComments.split("\n");
-  return file.text.split("\n").flatMap((line, index) => {
-    const isFree = line === without[index] || /biome.ignore|^\W*\S+$/.test(line);
-    return line.length <= COMMENT_WIDTH_MAX || isFree
-      ? []
-      : [`${file.path}:${index + 1}: has a comment of more than ${COMMENT_WIDTH_MAX} characters`];
-  });
-};
-
-/** The rules that apply to test files as well as to sources. */
-const COMMON_RULES: readonly Rule[] = [noAny, noIgnores, narrowComments];
 const RULES: readonly Rule[] = [
   layering,
   coreParts,
@@ -382,11 +313,6 @@ const RULES: readonly Rule[] = [
   noPrivateGetters,
   savedStringMethods,
   noHoles,
-  namedExports,
-  classNames,
-  oneBarrel,
-  opensWithComment,
-  ...COMMON_RULES,
 ];
 
 function layerOf(path: string): string | undefined {
@@ -429,12 +355,4 @@ function relativeImports(file: File): { readonly target: string; readonly offset
       ? [{ target: posix.normalize(posix.join(posix.dirname(file.path), specifier)), offset }]
       : [],
   );
-}
-
-function findAll(file: File, text: string, pattern: RegExp, what: string): string[] {
-  return [...text.matchAll(pattern)].map((match) => at(file, match.index, `${what}: ${match[0].trim()}`));
-}
-
-function at(file: File, offset: number, what: string): string {
-  return `${file.path}:${lineOf(file.text, offset)}: ${what}`;
 }

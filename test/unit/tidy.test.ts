@@ -1,11 +1,12 @@
-// Enforces layering, determinism of the pure layers, and a few style rules on the project's sources. Each
+// Enforces layering, determinism of the pure layers, and the rules for frequently run code. Each
 // rule is also run on a deliberate violation, to prove that it still detects one.
 
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: planted sources hold templates
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
+import { ROOT } from "../support/ensure-built.ts";
+import { readSources, type Sources } from "../support/source-rules.ts";
 import { findImports, scanSource } from "../support/source-text.ts";
 import {
   CORE_ROWS,
@@ -14,24 +15,7 @@ import {
   checkTests,
   findCycles,
   type PackageManifest,
-  type Sources,
 } from "../support/tidy-rules.ts";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-
-function readSources(...folders: readonly string[]): Sources {
-  return new Map(folders.flatMap(sourcesIn).map((path) => [path, readFileSync(join(ROOT, path), "utf8")]));
-}
-
-/** Does not enter installed and generated folders, which are large and may be changing. */
-function sourcesIn(folder: string): string[] {
-  return readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
-    if (entry.name === "node_modules" || entry.name.startsWith(".")) return [];
-    const path = `${folder}/${entry.name}`;
-    if (entry.isDirectory()) return sourcesIn(path);
-    return path.endsWith(".ts") ? [path] : [];
-  });
-}
 
 /** Returns the rule violations in a file that consists of a valid header comment and `body`. */
 function violationsIn(path: string, body: string, others: Sources = new Map()): string[] {
@@ -58,7 +42,7 @@ describe("The project", () => {
     expect(findCycles(planted)).toEqual(["src/a.ts -> src/b.ts -> src/a.ts"]);
   });
 
-  test("leaves no test out and no type unchecked in its tests", () => {
+  test("leaves no test out", () => {
     const tests = readSources("test");
     // Skip this file, because it quotes the forbidden patterns.
     const others = new Map([...tests].filter(([path]) => path !== "test/unit/tidy.test.ts"));
@@ -300,71 +284,18 @@ describe("The rule on timers and clocks", () => {
   });
 });
 
-describe("The rules on exports, comments and types", () => {
+describe("The rules on frequently run code and on tests", () => {
   test.each([
-    ["export default 1;", "without a name"],
-    ["export default class A {}", "without a name"],
-    ['export * from "./b.ts";', "re-exports"],
-    ['export { b } from "./b.ts";', "re-exports"],
-    ['export type { B } from "./b.ts";', "re-exports"],
-    ["export { b };", "re-exports"],
     ["class A { get #b() { return 1; } }", "private getter"],
     ["const a = text.charCodeAt(0);", "code-units.ts"],
     ["const a = text.codePointAt(0);", "code-units.ts"],
-    ["let a: any;", "says any"],
-    ["const a = b as any;", "says any"],
-    ["const a: Array<any> = [];", "says any"],
-    ["function f(...a: any[]): void {}", "says any"],
-    ["type A = string | any;", "says any"],
-    ["// @ts-ignore\nconst a = 1;", "compiler"],
-    ["/* @ts-expect-error: why */ const a = 1;", "compiler"],
-    ["// @ts-nocheck", "compiler"],
-    ["// biome-ignore lint/style/x\nconst a = 1;", "linter"],
   ])("find %s", (body, what) => {
     expect(violationsIn("src/io/a.ts", body).join()).toContain(what);
-  });
-
-  test.each([
-    "export const a = 1;",
-    "export type A = { readonly any: number };",
-    "const first = await Promise.any(all);",
-    "// any member may do this\nexport const a = 'any';",
-    "// biome-ignore lint/style/x: the protocol has this name\nconst a = 1;",
-  ])("do not mind %j", (body) => {
-    expect(violationsIn("src/io/a.ts", body)).toEqual([]);
   });
 
   test("find an array with holes in the client", () => {
     expect(violationsIn("src/client/a.ts", "const a = new Array<string>(count);")).toHaveLength(1);
     expect(violationsIn("src/client/a.ts", 'const a = new Array<string>(count).fill("");')).toEqual([]);
-  });
-
-  test("find comments that do not wrap", () => {
-    const words = "word ".repeat(22);
-
-    for (const wide of [`// ${words}`, `/** ${words}*/`, `const a = 1; // ${words}`])
-      expect(violationsIn("src/io/a.ts", wide)).toEqual([expect.stringContaining("a.ts:2: has a comment")]);
-    for (const fine of [
-      `// ${words.slice(4)}`,
-      `// biome-ignore lint/style/x: ${words}`,
-      `// https://a/${words.replaceAll(" ", "-")}`,
-      `const a = "${words}";`,
-    ])
-      expect(violationsIn("src/io/a.ts", fine)).toEqual([]);
-  });
-
-  test("find a class that does not have the name of its file", () => {
-    expect(violationsIn("src/core/call-table.ts", "export class Calls {}").join()).toContain("class Calls");
-    expect(violationsIn("src/core/call-table.ts", "export class CallTable {}")).toEqual([]);
-  });
-
-  test("let the public index re-export", () => {
-    expect(violationsIn("src/index.ts", 'export { connect } from "./client/cache.ts";')).toEqual([]);
-  });
-
-  test("find a file that does not open with a comment", () => {
-    expect(checkSources(new Map([["src/io/a.ts", "export const a = 1;\n"]])).join()).toContain("comment");
-    expect(checkSources(new Map([["src/io/a.ts", "#!/usr/bin/env node\n// Says why.\n"]]))).toEqual([]);
   });
 
   test("find tests that are left out", () => {
@@ -379,7 +310,6 @@ describe("The rules on exports, comments and types", () => {
       expect(found(body)).toBe(1);
     }
     expect(found("test('calls .only and test.skip', () => { list.skip(1); });")).toBe(0);
-    expect(found("const a: any = 1;")).toBe(1);
   });
 
   test("find a replaced module in a file that shares its modules", () => {

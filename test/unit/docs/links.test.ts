@@ -1,20 +1,10 @@
 // Checks that the manual has no broken links, and that every command it names exists.
 
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, normalize, posix } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ROOT } from "../../support/ensure-built.ts";
-import {
-  allPages,
-  anchorsOf,
-  examplesOf,
-  linksOf,
-  nestedPages,
-  type Page,
-  readPage,
-} from "../../support/pages.ts";
-
-const KIB = 1024;
+import { allPages, anchorsOf, linksOf, nestedPages, type Page, readPage } from "../../support/pages.ts";
 
 /** Returns the page's broken links, each as `page: link`. */
 function brokenLinks(page: Page): readonly string[] {
@@ -104,14 +94,6 @@ describe("The manual", () => {
     expect(benchmarks.filter((name) => !known.includes(name))).toEqual([]);
   });
 
-  test("has pages of at most 30 KiB, and a README below 8 KiB", () => {
-    const large = pages.filter(({ path }) => statSync(join(ROOT, path)).size > 30 * KIB);
-    const readme = statSync(join(ROOT, "README.md")).size;
-
-    expect(large.map(({ path }) => path)).toEqual([]);
-    expect(readme).toBeLessThan(8 * KIB);
-  });
-
   test("is listed in the README, page by page", () => {
     const listed = linksOf(readPage("README.md"));
     const docs = allPages()
@@ -119,15 +101,5 @@ describe("The manual", () => {
       .filter((path) => path.startsWith("docs/"));
 
     expect(docs.filter((path) => !listed.includes(path))).toEqual([]);
-  });
-
-  test("has a language tag on every code block", () => {
-    const unnamed = pages.flatMap((page) =>
-      examplesOf(page)
-        .filter(({ language }) => language === "")
-        .map(({ line }) => `${page.path}:${line}`),
-    );
-
-    expect(unnamed).toEqual([]);
   });
 });
