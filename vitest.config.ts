@@ -83,6 +83,7 @@ export default defineConfig(({ mode }) => ({
   test: {
     // One more than CI has cores, because many tests wait for sockets and timers.
     maxWorkers: 3,
+    runner: "./test/support/runner.ts",
     setupFiles: ["./test/support/equal-bytes.ts", "./test/support/patience.ts", "./test/support/seed.ts"],
     // Against tests that hang. The longest takes half a minute, and three times that on a busy machine.
     testTimeout: 180_000,
@@ -90,7 +91,7 @@ export default defineConfig(({ mode }) => ({
     // Counts what runs in the test's own process from the sources: not child processes, nor the simulator.
     coverage: { include: ["src/**/*.ts"], reporter: ["text-summary", "html"], reportOnFailure: true },
     tags: [
-      { name: "soak", description: "Too long for CI: only `npm run test:soak` runs it." },
+      { name: "soak", description: "Too long for every commit: CI runs one share of these." },
       {
         name: "linux",
         description: "Needs Linux: /proc, /dev/full, 127.0.0.2 or namespaces.",

@@ -15,14 +15,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [check, simulations, parallel, sequential, upgrade, adapters, availability]
+        part: [check, smoke, simulations, parallel, sequential, upgrade, adapters, availability]
     runs-on: ubuntu-latest
     # As root in a Debian container, the script installs the programs that the tests need, and the oldest
     # supported Node.js for `npm test`. The tests of network faults create network namespaces.
     container:
       image: node:24-bookworm
       options: --init --privileged
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with:
@@ -30,6 +30,9 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: bash .ci/run ${{ matrix.part }}
         env:
           REPORTS: .tools/reports

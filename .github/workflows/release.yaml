@@ -24,8 +24,12 @@ jobs:
     needs: version
     uses: ./.github/workflows/ci.yaml
 
+  soak:
+    needs: version
+    uses: ./.github/workflows/soak.yaml
+
   package:
-    needs: ci
+    needs: [ci, soak]
     runs-on: ubuntu-latest
     permissions:
       contents: read
@@ -45,7 +49,7 @@ jobs:
       - run: npm publish --provenance --access public
 
   image:
-    needs: ci
+    needs: [ci, soak]
     runs-on: ubuntu-latest
     permissions:
       contents: read

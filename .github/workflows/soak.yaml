@@ -6,6 +6,7 @@ on:
   schedule:
     - cron: "41 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -34,7 +35,7 @@ jobs:
     container:
       image: node:24-bookworm
       options: --init --privileged
-    timeout-minutes: 180
+    timeout-minutes: 250
     steps:
       - uses: actions/checkout@v5
         with:
@@ -42,6 +43,9 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: bash .ci/run nightly
 
   newest:
@@ -76,6 +80,8 @@ jobs:
   wine:
     name: Smoke test under Wine
     runs-on: ubuntu-latest
+    # Only Linux is supported, so this holds up no release.
+    continue-on-error: true
     container:
       image: node:22-bookworm
       options: --init

@@ -5,7 +5,7 @@ import { delimiter, join } from "node:path";
 
 /** Programs that most systems have. A test that needs one has its name as a tag. */
 const COMMON = ["openssl", "ps", "script"];
-/** Programs whose tests look for them themselves. `.ci/run` installs all but Helm. */
+/** Programs whose tests look for them themselves. `.ci/run` installs them. */
 const OPTIONAL = ["redis-server", "redis-cli", "promtool", "helm"];
 
 /** The tags for vitest.config.ts. In CI, a missing program fails its tests instead of skipping them. */

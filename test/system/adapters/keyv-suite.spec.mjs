@@ -1,4 +1,5 @@
 // Runs Keyv's own test suite against KeyvRinghold, and against @keyv/redis on a node's Redis port.
+// @module-tag soak
 
 import KeyvRedis from "@keyv/redis";
 import keyvTestSuite, { keyvIteratorTests } from "@keyv/test-suite";

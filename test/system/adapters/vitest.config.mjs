@@ -26,8 +26,9 @@ const common = {
   fileParallelism: false,
   testTimeout: 120_000,
   hookTimeout: 120_000,
+  runner: "./runner.mjs",
   setupFiles: ["empty-cluster.mjs"],
-  tags: [{ name: "soak", description: "Too long for CI, which leaves it to the nightly run." }],
+  tags: [{ name: "soak", description: "Too long for every commit: CI runs one share of these." }],
 };
 
 export default {

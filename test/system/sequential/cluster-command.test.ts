@@ -1,6 +1,5 @@
 // The slow tests of `ringhold cluster`: `npm start` with five nodes, restarting an evicted node, and changing
 // a node's weight while keys are read.
-// @module-tag soak
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -42,7 +41,7 @@ describe("npm start", () => {
   });
 });
 
-describe("ringhold cluster restart", () => {
+describe("ringhold cluster restart", { tags: "soak" }, () => {
   test("prints what an evicted node is waiting for, as add does for a new one", async () => {
     await cluster("start", "--nodes", "4", "--port", "0", "--memory", "16mb", "--detach");
     const local = folder.open();
@@ -70,7 +69,7 @@ describe("ringhold cluster restart", () => {
   });
 });
 
-describe("ringhold member set", () => {
+describe("ringhold member set", { tags: "soak" }, () => {
   test("previews a new weight with --dry-run, and applies it without a missed key", async () => {
     await cluster("start", "--nodes", "4", "--port", "0", "--detach");
     const local = folder.open();

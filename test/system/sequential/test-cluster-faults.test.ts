@@ -1,7 +1,5 @@
 // Partitions, one-sided isolations and the Redis port of `ringhold/testing`, with real nodes and ioredis.
 // No other cluster may run beside these: the Redis port's timeout is fixed, and five starved nodes exceed it.
-//
-// @module-tag soak
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis6";

@@ -1,5 +1,4 @@
 // Stops five node processes at the same time, and restarts them from their snapshots.
-// @module-tag soak
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,4 @@
 // Tests `ringhold cluster` as people use it: one terminal runs the cluster, and another injects faults.
-//
-// @module-tag soak
 
 import { once } from "node:events";
 import { createServer } from "node:net";

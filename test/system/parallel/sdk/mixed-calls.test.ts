@@ -1,7 +1,5 @@
 // Runs every kind of write after every other kind on three healthy nodes, and compares the results with a
 // Map. This tests how conditional writes, tags, loads, transactions and clears interact.
-//
-// @module-tag soak
 
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";

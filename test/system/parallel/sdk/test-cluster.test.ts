@@ -1,6 +1,5 @@
 // `ringhold/testing`. test/system/availability/resilience-examples.test.ts runs it in other test runners.
 // @module-tag posix
-// @module-tag soak
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
