@@ -171,7 +171,7 @@ export class RedisServerHandle {
       ...{ view, pubSub: this.#pubSub, send: ports.tell },
       firstFeed: 1_000 * firstRound,
     });
-    this.#scripts = new ScriptRunner(nowMs);
+    this.#scripts = new ScriptRunner();
     this.#tracker = new Tracker(
       {
         keyspace: this.#keyspace,

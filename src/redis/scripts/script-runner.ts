@@ -24,8 +24,8 @@ const EXTRA_MS_MAX = 60_000;
 const CHARGE_INTERVAL_MS = 100;
 /** The least charge per interval, so that a thread that never gets to run is also replaced in the end. */
 const CHARGE_MS_MIN = 2;
-/** When a script is killed, queued scripts that have waited this long fail with BUSY instead of running. */
-const WAIT_MS_MAX = 2_000;
+/** A queued script fails with BUSY once this many others have been terminated while it waited. */
+const TERMINATIONS_MAX = 3;
 /** Timeout for a new thread's first job, which includes loading Lua and the commands. */
 const START_MS_MAX = 10_000;
 /** The thread gets one batch at a time, which ends with the job that brings it to this size. */
@@ -38,7 +38,8 @@ const BUSY = "BUSY Redis is busy running a script. You can only call SCRIPT KILL
 
 interface Waiting {
   readonly job: ScriptJob;
-  readonly sinceMs: number;
+  /** How many other scripts have been terminated while this one waited. */
+  terminations: number;
   readonly settle: (result: ScriptResult) => void;
 }
 
@@ -49,7 +50,6 @@ const LIMITS = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: HEAP_BYTES
 
 /** Queues script jobs for the worker thread, and replaces the thread when a script times out. */
 export class ScriptRunner {
-  readonly #nowMs: () => number;
   readonly #cpuMs: () => number;
   /** The worker thread's source code. It includes Lua, so it is loaded only when the first script runs. */
   #program: string | undefined;
@@ -63,10 +63,8 @@ export class ScriptRunner {
   #isUp = false;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param nowMs A monotonic clock. */
-  constructor(nowMs: () => number, cpuMs: () => number = processCpuMs) {
+  constructor(cpuMs: () => number = processCpuMs) {
     this.#cpuMs = cpuMs;
-    this.#nowMs = nowMs;
   }
 
   /** Queues a script job and resolves to its result. A script error is a `failed` result, not a rejection. */
@@ -76,7 +74,7 @@ export class ScriptRunner {
     const numbered = { ...job, id: this.#lastId };
     return new Promise((settle) => {
       // The scripts that start together join this one's batch first.
-      if (this.#jobs.push({ job: numbered, sinceMs: this.#nowMs(), settle }) === 1)
+      if (this.#jobs.push({ job: numbered, terminations: 0, settle }) === 1)
         queueMicrotask(() => this.#post());
     });
   }
@@ -174,7 +172,7 @@ export class ScriptRunner {
 
   /**
    * Terminates the worker thread and fails its running script. Queued scripts stay queued, unless they have
-   * waited for too long.
+   * waited for too many such scripts.
    */
   #end(text: string): void {
     clearTimeout(this.#timer);
@@ -184,10 +182,9 @@ export class ScriptRunner {
     this.#posted = 0;
     const [running] = this.#jobs.splice(this.#runningIndex(), 1);
     if (running === undefined) return;
-    const nowMs = this.#nowMs();
     running.settle({ id: running.job.id, kind: "failed", text });
     for (const waiting of this.#jobs.splice(0)) {
-      if (nowMs - waiting.sinceMs < WAIT_MS_MAX) this.#jobs.push(waiting);
+      if (++waiting.terminations < TERMINATIONS_MAX) this.#jobs.push(waiting);
       else waiting.settle({ id: waiting.job.id, kind: "failed", text: BUSY });
     }
     this.#post();

@@ -11,7 +11,7 @@ for _, key in ipairs(KEYS) do n = n + redis.call('get', key) redis.call('del', k
 return n`;
 
 test("ScriptRunner finishes a script that reads and deletes as many keys as a script may use", async () => {
-  const runner = new ScriptRunner(() => performance.now());
+  const runner = new ScriptRunner();
   onTestFinished(() => runner.close());
   const keys = Array.from({ length: SCRIPT_KEYS_MAX }, (_, index) => `views:${index}`);
   const counter = { ...NOT_FOUND, found: true, format: VALUE_FORMAT.bytes, version: 2 ** 50 };

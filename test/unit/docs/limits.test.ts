@@ -145,7 +145,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     "redis SCRIPT_MS_MAX",
     "redis EXTRA_MS_MAX",
     "redis SCRIPT_KEYS_MAX",
-    "redis WAIT_MS_MAX",
+    "redis TERMINATIONS_MAX",
     "redis SCRIPT_STEPS_MAX",
     "redis SCRIPT_BYTES_MAX",
   ],

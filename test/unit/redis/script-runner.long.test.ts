@@ -15,7 +15,8 @@ function jobOf(name: string, source: string): Omit<ScriptJob, "id"> {
 }
 
 test("ScriptRunner stops only the slow script of a batch, and answers those before and behind it", async () => {
-  const runner = new ScriptRunner(() => 0);
+  // With a third of a core, the others wait for three seconds.
+  const runner = new ScriptRunner(() => performance.now() / 3);
   onTestFinished(() => runner.close());
   await runner.run(jobOf("a", "return 1"));
 
@@ -27,8 +28,22 @@ test("ScriptRunner stops only the slow script of a batch, and answers those befo
   ).toEqual([":1\r\n", "failed", ":3\r\n"]);
 });
 
+test("ScriptRunner fails a queued script with BUSY when the third script before it is terminated", async () => {
+  const runner = new ScriptRunner();
+  onTestFinished(() => runner.close());
+  await runner.run(jobOf("a", "return 1"));
+  const results = [..."bcde"].map((name) => runner.run(jobOf(name, BACKTRACKING)));
+  await setImmediate();
+
+  for (const _ of "bcd") runner.kill();
+
+  expect(await Promise.all(results)).toMatchObject(
+    [/killed/, /killed/, /killed/, /^BUSY/].map((text) => ({ text: expect.stringMatching(text) })),
+  );
+});
+
 test("a script survives a stall of the node that outlasts its time limit", async () => {
-  const runner = new ScriptRunner(() => performance.now());
+  const runner = new ScriptRunner();
   onTestFinished(() => runner.close());
   const job = { sha: "a".repeat(40), source: "return 1", run: undefined };
   await runner.run(job);
@@ -44,10 +59,7 @@ test("a script survives a stall of the node that outlasts its time limit", async
 test("ScriptRunner stops a script for its processor time, not for the time that it waits", async () => {
   // For the first 12 readings, which take longer than the limit, the process gets no processor time.
   let readings = Number.NEGATIVE_INFINITY;
-  const runner = new ScriptRunner(
-    () => performance.now(),
-    () => 100 * Math.max(0, ++readings - 12),
-  );
+  const runner = new ScriptRunner(() => 100 * Math.max(0, ++readings - 12));
   onTestFinished(() => runner.close());
   await runner.run({ sha: "a".repeat(40), source: "return 1", run: undefined });
   readings = 0;
