@@ -289,7 +289,7 @@ async function slowestCallMs(
 const BACKLOG = [1, 2, 3, 4, 5].flatMap((n) => [`set k ${n}`, "get k", "del k", "del k", "get k"]);
 
 test.each([
-  ["is stored by its last write", BACKLOG, { writes: 2, lastValue: "$-1" }],
+  ["is stored by its last SET and its last DEL", BACKLOG, { writes: 3, lastValue: "$-1" }],
   ["stops at an invalid command", [...BACKLOG, "set k 6", "set k 7 ex 0"], { writes: 2, lastValue: "6" }],
   ["stops at another command", [...BACKLOG, "set k 6", "incr k"], { writes: 3, lastValue: "7" }],
 ])(
@@ -322,6 +322,81 @@ test("A backlog's writes all fail and its reads see the stored value, when its l
   );
 
   expect([replies.match(/^-NOREPLICAS/gm)?.length, bulkStrings(replies)]).toEqual([15, Array(10).fill("0")]);
+});
+
+test("A backlog's reads fail when a write that was sent after them may have been applied", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: true, delay: () => 1 });
+  const write = port.keyspace.write.bind(port.keyspace);
+  port.keyspace.write = (key, change, waiter) =>
+    write(key, change, {
+      settle: () => waiter.settle({ ...localFailure("ERR_TIMEOUT", ""), applied: "maybe" }),
+    });
+
+  const lines = ["set k 0", ...BACKLOG, "set k 6"];
+  const replies = await port.finish(send(port.connect(), ...lines.map((line) => line.split(" "))));
+
+  expect(replies.match(/^-TIMEOUT/gm)).toHaveLength(lines.length);
+});
+
+test.each([
+  ["one key", 1],
+  ["the keys of one hash tag", 200],
+])("A backlog on %s gets the replies of single commands when large values are refused", async (_, keys) => {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+    const chance = new Prng(seed);
+    const names = Array.from({ length: 60 }, () => `{t}${chance.below(keys)}`);
+    const writes = names.map((key) => {
+      const set = ["set", key, "v".repeat(1 + chance.below(3 + (seed % 5)))];
+      if (chance.chance(0.05))
+        return chance.pick([
+          ["get", key],
+          [...set, "ex", "0"],
+        ])!;
+      return chance.pick([set, [...set, "ex", "9"], [...set, "pxat", "1"], ["del", key]])!;
+    });
+    const commands = [["select", String(seed % 2)], ...writes, ["mget", ...names]];
+    const [pipelined, single] = [portWithLimits(), portWithLimits()];
+    const redis = single.connect();
+    let expected = "";
+    for (const command of commands) expected += await single.finish(send(redis, command));
+
+    expect(await pipelined.finish(send(pipelined.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
+  }
+});
+
+/** An unordered port that refuses values of over six bytes, and of over four without a TTL. */
+function portWithLimits(): SimulatedConnections {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: true, delay: () => 1 });
+  const write = port.keyspace.write.bind(port.keyspace);
+  port.keyspace.write = (key, change, waiter) => {
+    const isRefused = (change.type === "commit" ? change.items : [change]).some(
+      (each) =>
+        "value" in each && (each.value?.length ?? 0) > ("expiresAt" in each && each.expiresAt ? 6 : 4),
+    );
+    if (isRefused) port.queue.after(1, () => waiter.settle(localFailure("ERR_FULL", "")));
+    else write(key, change, waiter);
+  };
+  return port;
+}
+
+test("A thousand SETs under one hash tag take under twenty rounds in the unordered mode, in the order sent", async () => {
+  const chance = new Prng(1);
+  const port = new SimulatedConnections(chance, { isUnordered: true, delay: () => chance.float() });
+  const keys = Array.from({ length: 1_000 }, (_, index) => `{app}:${index}`);
+  const write = port.keyspace.write.bind(port.keyspace);
+  const stored: string[] = [];
+  port.keyspace.write = (key, change, waiter) =>
+    write(key, change, {
+      settle: (answer) => {
+        stored.push(...(change.type === "commit" ? change.items.map((item) => item.key) : [key]));
+        waiter.settle(answer);
+      },
+    });
+
+  await port.finish(send(port.connect(), ...keys.map((key) => ["set", key, "v"])));
+
+  expect(stored).toEqual(keys);
+  expect(port.keyspace.rounds.writes).toBeLessThan(20);
 });
 
 /** Sends the commands in one write. Every hop takes a millisecond, so a round takes two. */

@@ -37,6 +37,7 @@ import { HoldUpMeter } from "../order/hold-up-meter.ts";
 import { type BatchPolicy, isPlainWrite, OrderedWrites } from "../order/ordered-writes.ts";
 import { ReplyBudget } from "../order/reply-budget.ts";
 import { SharedLookups } from "../order/shared-lookups.ts";
+import { findBatch, startBatch } from "../order/write-batching.ts";
 import { maybeCoalesce, type Runnable } from "../order/write-coalescing.ts";
 import { type CommandSpec, fitsArity, isOnData, isWrite } from "../protocol/command-table.ts";
 import {
@@ -182,7 +183,7 @@ export class Connection implements Session, CallListener {
     this.id = id;
     this.#socket = socket;
     this.#ports = ports;
-    this.#writes = new OrderedWrites(ports.services.keyspace, ports.batches, ports.localSize);
+    this.#writes = this.#newOrderedWrites();
     this.#lookups = new SharedLookups(ports.services.keyspace, this.#budget, ports.metrics);
     this.#rules = { isUnordered: ports.isUnordered, scripts: ports.services.scriptCache };
     this.#holdUps = new HoldUpMeter(ports.nowMs, (ms) => ports.onHeldUp(this, ms));
@@ -323,10 +324,22 @@ export class Connection implements Session, CallListener {
     const ready = this.#order.takeReady(({ call }) => this.#budget.allows(call));
     if (ready === undefined) return false;
     // Client-side caching must record each read and write.
-    if (this.tracking === undefined)
-      maybeCoalesce(ready, this.#order.followersOf(ready.call.ticket!), this.#context); // it has entered
+    if (this.tracking === undefined) this.#groupWrites(ready);
     this.#start(ready);
     return true;
+  }
+
+  /** Lets the plain writes that wait in one lane share their rounds. */
+  #groupWrites(first: Step): void {
+    const ticket = first.call.ticket!; // it has entered
+    maybeCoalesce(first, this.#order.followersOf(ticket), this.#context);
+    const batch = findBatch(first, this.#order.followersOf(ticket));
+    if (batch !== undefined) startBatch(batch, this.#newOrderedWrites(), this.#context);
+  }
+
+  #newOrderedWrites(): OrderedWrites {
+    const { services, batches, localSize } = this.#ports;
+    return new OrderedWrites(services.keyspace, batches, localSize);
   }
 
   #maybeAdmitNext(): boolean {

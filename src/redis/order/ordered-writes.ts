@@ -21,7 +21,7 @@ import type { Request } from "../protocol/request.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 
 /** Fewer writes than this cost less one at a time than in a transaction. */
-const BATCH_MIN = 8;
+export const BATCH_MIN = 8;
 /** With more connections writing, their single writes share round trips and cost less than batches. */
 const WRITERS_MAX = 4;
 /** Limit on a batch's new values, and on the old ones: a transaction replicates both. */

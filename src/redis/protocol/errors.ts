@@ -47,6 +47,13 @@ export function isOutageReply(reply: unknown): boolean {
   return reply instanceof ErrorReply && /^(NOREPLICAS|TIMEOUT|CLUSTERDOWN) /.test(reply.text);
 }
 
+const MAYBE_APPLIED = "; the write may have been applied";
+
+/** Whether the error leaves open if its write took effect. */
+export function isUncertainReply({ text }: ErrorReply): boolean {
+  return text.endsWith(MAYBE_APPLIED);
+}
+
 /** The failure of a write that waited in a pipeline behind a command that ran into an outage. */
 const NOT_RUN: Failure = localFailure("ERR_NO_QUORUM", "An earlier command of the pipeline failed");
 const NOT_RUN_IN_TIME: Failure = localFailure("ERR_TIMEOUT", `${NOT_RUN.message}: not written`);
@@ -58,7 +65,7 @@ export function notRunAfter(reply: unknown): Failure {
 
 /** Converts a failed cache operation into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
-  const appliedNote = failure.applied === "maybe" ? "; the write may have been applied" : "";
+  const appliedNote = failure.applied === "maybe" ? MAYBE_APPLIED : "";
   switch (failure.code) {
     case "ERR_NO_QUORUM":
       if (failure === NOT_RUN) return new ErrorReply(`NOREPLICAS ${failure.message}: not written`);

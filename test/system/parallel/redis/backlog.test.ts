@@ -1,0 +1,49 @@
+// A backlog of writes on one key in the unordered mode, beside real notifications and a real quota.
+
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { connect, type EmbeddedNode } from "../../../../src/index.ts";
+import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../../../support/redis-nodes.ts";
+import { send } from "../../../support/redis-words.ts";
+
+let node: EmbeddedNode;
+
+beforeAll(async () => {
+  node = (
+    await startThree({ ...PATIENT_NODE, redisUnordered: true, memory: "16mb", eviction: "volatile" })
+  )[0]!;
+});
+afterEach(closeDialled);
+afterAll(stopNodes);
+
+const eight = (...words: string[]): string[][] => Array(8).fill(words);
+
+test("A watcher hears of a key that a pipeline sets eight times and deletes", async () => {
+  await using cache = await connect(node.url, { timeout: 20_000 });
+  const changes = cache.watch({ prefix: "{w}" });
+  await changes.ready;
+
+  const del = ["del", "{w}brief"];
+  await send(await dial(node), del, ...eight("set", "{w}brief", "v"), del, ["set", "{w}end", "v"]);
+
+  const { value } = await changes[Symbol.asyncIterator]().next();
+  expect(value.type === "gap" ? "gap" : value.key).toMatch(/brief|gap/);
+});
+
+test("Only the writes of a backlog that exceed a full quota answer OOM", async () => {
+  const redis = await dial(node);
+  for (const size of [100_000, 2_000]) {
+    let count = 0;
+    while ((await send(redis, ["set", `${size}:${count}`, "x".repeat(size)])) === "+OK\r\n") count++;
+  }
+  const [brief, large] = [
+    ["set", "q", "1", "ex", "100"],
+    ["set", "q", "y".repeat(50_000)],
+  ];
+  const codesOf = async (...commands: string[][]): Promise<string | undefined> =>
+    (await send(redis, ...commands)).match(/(?<=^.)\w+/gm)?.join(" ");
+
+  expect(await codesOf(...eight(...brief), ["del", "q"], large, ["exists", "q"])).toBe(
+    `${"OK ".repeat(8)}1 OOM 0`,
+  );
+  expect(await codesOf(brief, ...eight(...large), brief)).toBe(`OK ${"OOM ".repeat(8)}OK`);
+});
