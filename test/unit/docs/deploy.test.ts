@@ -81,6 +81,7 @@ describe.runIf(await hasProgram("helm", ["version"]))("helm template", () => {
     ['memoryMiB: "2048"', '"2048mb"'],
     ["env: { RINGHOLD_VALUE_BYTES_MAX: 16777216 }", '"16777216"'],
     ["env: { RINGHOLD_RECOVER: never }", '"never"'],
+    ["env:", '"1024mb"'],
     ["redis: { unordered: true }", '"true"'],
   ])("renders %s as %s", async (values, text) => {
     expect(await render(values)).toMatch(new RegExp(`value"?: ?${text}`));

@@ -1,6 +1,8 @@
 {{- $name := include "ringhold.name" . }}
 {{- $repository := required "Set image.repository to the repository of your Ringhold image" .Values.image.repository }}
 {{- $memory := printf "%dMi" (add .Values.memoryMiB 192) }}
+{{- $env := .Values.env | default dict }}
+{{- $hasRepeatedEnv := include "ringhold.hasRepeatedEnv" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -42,11 +44,11 @@ spec:
             {{- end }}
           env:
             {{- range include "ringhold.env" . | fromYamlArray }}
-            {{- if not (hasKey $.Values.env .name) }}
+            {{- if or $hasRepeatedEnv (not (hasKey $env .name)) }}
             - {{ toJson . }}
             {{- end }}
             {{- end }}
-            {{- range $variable, $value := .Values.env }}
+            {{- range $variable, $value := $env }}
             - { name: {{ quote $variable }}, value: {{ include "ringhold.text" $value | quote }} }
             {{- end }}
           resources:

@@ -14,6 +14,9 @@ import { vi } from "vitest";
 import { findFreePorts } from "../../../../src/local/free-port.ts";
 import { ROOT } from "../../../support/ensure-built.ts";
 
+/** Helm 4 and Helm 3. */
+export type Helm = "helm" | "helm3";
+
 export class ControlPlane {
   readonly #folder: string;
   readonly #token = randomUUID();
@@ -42,13 +45,13 @@ export class ControlPlane {
     });
     await vi.waitFor(() => this.api("GET", "namespaces/default"), { timeout: 180_000, interval: 500 });
     this.#spawn("kube-controller-manager", {
-      ...{ kubeconfig: "kubeconfig", controllers: "statefulset,deployment,replicaset" },
+      ...{ kubeconfig: "kubeconfig", controllers: "statefulset,deployment,replicaset,garbagecollector" },
       ...{ "leader-elect": false, "secure-port": 0 },
     });
   }
 
   /** Runs `helm` or `kubectl` against this control plane, in the project's folder. */
-  async run(program: "helm" | "kubectl", ...args: string[]): Promise<{ stdout: string; stderr: string }> {
+  async run(program: Helm | "kubectl", ...args: string[]): Promise<{ stdout: string; stderr: string }> {
     const env = { PATH: process.env.PATH, HOME: this.#folder, KUBECONFIG: join(this.#folder, "kubeconfig") };
     return promisify(execFile)(program, args, { cwd: ROOT, env });
   }
