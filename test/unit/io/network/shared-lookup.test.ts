@@ -1,13 +1,12 @@
 import dns from "node:dns";
-import { afterEach, expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import * as probe from "../../../../src/io/network/lookup-probe.ts";
 import { sharedLookup } from "../../../../src/io/network/shared-lookup.ts";
 import * as clock from "../../../../src/io/time/clock.ts";
 import { lookUp } from "../../../../src/server/links/dns.ts";
 
-afterEach(() => vi.restoreAllMocks());
-
 /** Replaces the clock, and the name server by one that answers on request. */
-function nameServer() {
+function nameServer(isPrompt = (_name: string): boolean => true) {
   const queries: ((error: Error | null, found: unknown) => void)[] = [];
   const server = {
     nowMs: 0,
@@ -16,7 +15,16 @@ function nameServer() {
       queries[index]!(address === undefined ? new Error("EAI_AGAIN") : null, [{ address, family: 4 }]);
       await new Promise(setImmediate);
     },
+    async dial(name: string, callback = (): void => {}): Promise<void> {
+      sharedLookup(name, { all: true }, callback);
+      await new Promise(setImmediate);
+    },
   };
+  onTestFinished(async () => {
+    for (const index of queries.keys()) await server.answer(index);
+    vi.restoreAllMocks();
+  });
+  vi.spyOn(probe, "isLookupPrompt").mockImplementation(async (name) => isPrompt(name));
   vi.spyOn(clock, "monotonicMs").mockImplementation(() => server.nowMs);
   vi.spyOn(dns, "lookup").mockImplementation(((_name: string, _options: unknown, done: never) =>
     queries.push(done)) as never);
@@ -27,27 +35,50 @@ test("sharedLookup asks again, and answers all its callers, each time that a que
   const server = nameServer();
   const callback = vi.fn();
 
-  for (server.nowMs of [0, 1_000, 1_900]) sharedLookup("lost.test", { all: true }, callback);
+  for (server.nowMs of [0, 1_000, 1_900]) await server.dial("lost.test", callback);
   await server.answer(1, "10.0.0.1");
-  for (server.nowMs of [10_000, 11_900]) sharedLookup("lost.test", { all: true }, callback);
+  await server.answer(0);
+  for (server.nowMs of [10_000, 11_900]) await server.dial("lost.test", callback);
   await server.answer(3, "10.0.0.1");
 
   expect([server.queries.length, callback.mock.calls.length]).toEqual([4, 5]);
 });
 
-test("sharedLookup repeats only one query in a minute when the name server is silent", async () => {
+test("sharedLookup repeats only one query in a minute when the probe is wrong", async () => {
   const server = nameServer();
-  const dialUntil = (endMs: number): void => {
-    for (; server.nowMs < endMs; server.nowMs += 500) sharedLookup("silent.test", { all: true }, () => {});
+  const dialUntil = async (endMs: number): Promise<void> => {
+    for (; server.nowMs < endMs; server.nowMs += 500) await server.dial("other-source.test");
   };
 
-  dialUntil(10_000);
+  await dialUntil(10_000);
   expect(server.queries).toHaveLength(2);
   await server.answer(0);
   await server.answer(1);
-  dialUntil(60_000);
+  await dialUntil(60_000);
 
   expect(server.queries).toHaveLength(3);
+});
+
+test("sharedLookup runs one query at a time, in turn, for all names whose server is silent", async () => {
+  const server = nameServer(() => false);
+  const names = ["a.test", "b.test", "c.test"];
+
+  for (; server.nowMs < 10_000; server.nowMs += 500) for (const name of names) await server.dial(name);
+
+  for (const index of names.keys()) {
+    expect(vi.mocked(dns.lookup).mock.calls.map(([name]) => name)).toEqual(names.slice(0, index + 1));
+    await server.answer(index);
+  }
+});
+
+test("lookUp does not wait for a silent name when its own is answered promptly", async () => {
+  const server = nameServer((name) => name === "healthy.test");
+  await server.dial("silent.test");
+
+  const found = lookUp("healthy.test");
+  await vi.waitFor(() => server.answer(1, "10.0.0.1"));
+
+  expect(await found).toEqual(["10.0.0.1"]);
 });
 
 test("lookUp returns a slow answer only once, because each result counts as evidence", async () => {
