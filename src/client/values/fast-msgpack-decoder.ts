@@ -358,7 +358,8 @@ export class FastMsgpackDecoder {
 
 function decodeText(bytes: Buffer, start: number, end: number): string {
   const text = bytes.toString("utf8", start, end);
-  return text.includes("\ufffd") ? decodeWtf8(bytes.subarray(start, end)) : text;
+  // UTF-8 has one replacement character for each of the three bytes of half a surrogate pair.
+  return text.includes("\ufffd\ufffd\ufffd") ? decodeWtf8(bytes.subarray(start, end)) : text;
 }
 
 function asName(text: unknown): string | undefined {

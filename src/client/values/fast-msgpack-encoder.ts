@@ -8,6 +8,8 @@
 //    might reject. The caller then uses the general encoder.
 // 3. `FastMsgpackDecoder` must be able to read all output, because no other decoder reads the `records`
 //    format.
+// 4. A getter or a proxy can change an object's names between two listings. So each value is read by its
+//    name, never by `Object.values`, and a listing that differs from the first fails.
 
 import { codeUnitAt } from "../../base/text/code-units.ts";
 import {
@@ -27,7 +29,7 @@ import {
   STRUCTURES_MAX,
 } from "./msgpack-record-format.ts";
 import { kindOf } from "./object-kinds.ts";
-import { type Properties, SHAPE_NAMES_MAX, type Shape, Shapes } from "./shapes.ts";
+import { type Properties, SHAPE_NAMES_MAX, type Shape, Shapes, startsWithDigit } from "./shapes.ts";
 import { writeShortText } from "./short-text.ts";
 import { writeTimestamp } from "./timestamps.ts";
 import { isWellFormed, needsExtension, VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
@@ -107,8 +109,7 @@ export class FastMsgpackEncoder {
       if (value.constructor !== Array || !this.#mayOpen((value as Convertible).toJSON, depth)) return FAILED;
       return this.#items(value, writeArrayHeader(this.#view, at, value.length), depth + 1, outer);
     }
-    // Reading `constructor` is several times as fast as `Object.getPrototypeOf`.
-    if (value.constructor !== Object && !isPlain(value))
+    if (!hasObjectConstructor(value) && !isPlain(value))
       return isValidDate(value) ? writeTimestamp(this.#view, at, value) : FAILED;
     if (!this.#mayOpen((value as Convertible).toJSON, depth)) return FAILED;
     return this.#properties(value as Properties, at, depth + 1, outer);
@@ -130,31 +131,59 @@ export class FastMsgpackEncoder {
     const names = Object.keys(object);
     // Some built-ins without properties, such as iterators, inherit the constructor `Object`.
     if (names.length === 0) return isPlain(object) ? writeMapHeader(this.#view, start, 0) : FAILED;
-    const values = valuesOf(object, names);
-    // A getter has deleted a property.
-    if (values.length !== names.length) return FAILED;
     const id = this.#structures === undefined ? undefined : findStructure(this.#structures, names);
-    if (id !== undefined) return this.#items(values, this.#recordHeader(id, names, start), depth, outer);
+    if (id !== undefined)
+      return this.#record(object, names, this.#recordHeader(id, names, start), depth, outer);
     let at = writeMapHeader(this.#view, start, names.length);
+    // Once `for in` has met an object with integer names, V8 runs it slower for all.
+    if (names.length > SHAPE_NAMES_MAX || startsWithDigit(names[0]!))
+      return this.#dictionary(object, names, at, depth, this.#shapes.empty);
     let shape = this.#shapes.empty;
     let next = outer.inner;
     let index = 0;
-    for (; index < names.length; index++) {
-      const name = names[index]!;
+    for (const name in object) {
+      if (name !== names[index]) return FAILED;
       if (next === undefined || next.name !== name) next = this.#shapes.extended(shape, name, outer);
-      if (next === undefined) break;
+      if (next === undefined) return this.#dictionary(object, names.slice(index), at, depth, shape);
       shape = next;
       if (!this.#reserve(at)) return FAILED;
-      at = this.#value(values[index], writeLastName(this.#view, at, shape), depth, shape);
+      at = this.#value(object[name], writeLastName(this.#view, at, shape), depth, shape);
       if (at === FAILED) return FAILED;
       next = shape.next;
+      index++;
     }
-    if (index === names.length) shape.isUsed = true;
-    for (; index < names.length && at !== FAILED; index++) {
-      at = names[index] === "__proto__" ? FAILED : this.#text(names[index]!, at);
-      if (at !== FAILED) at = this.#value(values[index], at, depth, shape);
+    shape.isUsed = true;
+    return index === names.length ? at : FAILED;
+  }
+
+  /** Writes properties whose names are not remembered. */
+  #dictionary(
+    object: Properties,
+    names: readonly string[],
+    start: number,
+    depth: number,
+    outer: Shape,
+  ): number {
+    let at = start;
+    for (let index = 0; index < names.length && at !== FAILED; index++) {
+      const name = names[index]!;
+      const value = object[name];
+      if (name === "__proto__" || (value === undefined && !(name in object))) return FAILED;
+      at = this.#text(name, at);
+      if (at !== FAILED) at = this.#value(value, at, depth, outer);
     }
     return at;
+  }
+
+  /** Writes the values of an object in record format. */
+  #record(object: Properties, names: readonly string[], start: number, depth: number, outer: Shape): number {
+    let at = start;
+    let index = 0;
+    for (const name in object) {
+      if (at === FAILED || name !== names[index++]) return FAILED;
+      at = this.#value(object[name], at, depth, outer);
+    }
+    return index === names.length ? at : FAILED;
   }
 
   /** Writes an object's header in record format: the ID of its property names, and the names if new. */
@@ -230,12 +259,14 @@ function isValidDate(value: object): value is Date {
   return Object.getPrototypeOf(value) === Date.prototype && !Number.isNaN((value as Date).getTime());
 }
 
-/**
- * `for in` would be faster, but only until it has met one dictionary. `Object.values` is slow only for
- * dictionaries themselves, whose names it sorts again.
- */
-function valuesOf(object: Properties, names: readonly string[]): readonly unknown[] {
-  return names.length > SHAPE_NAMES_MAX ? names.map((name) => object[name]) : Object.values(object);
+/** Reading `constructor` is several times as fast as `Object.getPrototypeOf`. */
+function hasObjectConstructor(value: object): boolean {
+  try {
+    return value.constructor === Object;
+  } catch {
+    // A proxy may refuse names that it does not have, as envalid's settings do.
+    return false;
+  }
 }
 
 function isPlain(value: object): boolean {

@@ -17,7 +17,7 @@ import { kindOf } from "./object-kinds.ts";
 import { packView, unpackView } from "./typed-arrays.ts";
 import { CUT_TEXT, type CutText, scanValue } from "./validate-msgpack.ts";
 import { checkValue, isCut, jsonOf, needsExtension, type ValueNeeds } from "./validate-value.ts";
-import { decodeWtf8, encodeWtf8, findSurrogate } from "./wtf8.ts";
+import { decodeWtf8, encodeWtf8, SURROGATE_LEAD } from "./wtf8.ts";
 
 /** Wraps a value that is packed as a msgpack extension. Not exported, so user values never contain one. */
 class StandIn<T> {
@@ -120,7 +120,7 @@ export function unpackGeneral(stored: Uint8Array): unknown {
 }
 
 function withPlainTexts(bytes: Uint8Array): Uint8Array {
-  if (findSurrogate(bytes, 0) < 0) return bytes;
+  if (!Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(SURROGATE_LEAD)) return bytes;
   const scanned = scanValue(bytes);
   assert(typeof scanned !== "string", "a checked value is packed as valid msgpack");
   return withHeaders(bytes, scanned, (view, size) => writeTextHeader(view, 0, size));

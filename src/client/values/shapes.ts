@@ -4,7 +4,8 @@
 //
 // 1. A name is added only after it has followed the same shape several times. The keys of a dictionary
 //    seldom do, so they are not remembered.
-// 2. There are at most `SHAPES_MAX` shapes. Only those that are no longer used make room for others.
+// 2. There are at most `SHAPES_MAX` shapes, and `COMPILED_NAMES_MAX` names in their constructors. Only
+//    those that are no longer used make room for others.
 // 3. Stored names are untrusted. Code is compiled only for a recurring shape whose names are all short ASCII
 //    identifiers. No shape has the name `__proto__`.
 
@@ -17,14 +18,19 @@ import { isWellFormed, needsExtension } from "./validate-value.ts";
 export const SHAPE_NAMES_MAX = 127;
 /** Room for some hundred kinds of rows, in about 4 MB. Objects of further shapes are handled name by name. */
 export const SHAPES_MAX = 8_192;
+/**
+ * The most names in all compiled constructors, which then take about 3 MB. Shapes share their first names,
+ * but constructors do not. Objects of further shapes are assembled.
+ */
+export const COMPILED_NAMES_MAX = 8_192;
 /** How often a name must follow a shape to be added to it. */
 const SIGHTINGS_MIN = 4;
 /** The most names whose sightings are counted. At the limit, counting starts again. */
 const CANDIDATES_MAX = 1_024;
-/** How many names a full trie refuses before it drops unused shapes. This spreads the cost of a sweep. */
+/** How many names or constructors are refused before unused ones are dropped. This spreads the cost. */
 const REFUSALS_MAX = 4_096;
 /** How many objects of a shape are assembled before its constructor is compiled, which costs as much. */
-const ASSEMBLED_MAX = 64;
+const ASSEMBLED_MAX = 256;
 const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
 
 export type Properties = Record<string, unknown>;
@@ -62,6 +68,7 @@ export class Shapes {
   /** How often each shape that is not yet remembered was seen, by its hash. */
   readonly #sightings = new Map<number, number>();
   #refusals = 0;
+  #compiledNames = 0;
   #mayCompile = true;
 
   get size(): number {
@@ -89,7 +96,7 @@ export class Shapes {
   }
 
   #maybeAdd(parent: Shape, name: string): Shape | undefined {
-    if (parent.count === SHAPE_NAMES_MAX || !mayBeField(name)) return undefined;
+    if (parent.count === SHAPE_NAMES_MAX || startsWithDigit(name) || !isFieldName(name)) return undefined;
     const hash = hashOf(parent, name);
     if (!this.#hasRecurred(hash)) return undefined;
     if (this.#all.length === SHAPES_MAX) {
@@ -113,6 +120,12 @@ export class Shapes {
 
   /** Drops the shapes that no object had, or began with, since the last sweep. */
   #sweep(): void {
+    this.#compiledNames = 0;
+    for (const shape of this.#all) {
+      if (shape.construct === undefined) continue;
+      if (shape.isUsed) this.#compiledNames += shape.count;
+      else [shape.construct, shape.assembledCount] = [undefined, 0];
+    }
     for (const { parent, name, isUsed } of this.#all.toReversed()) {
       // Only the empty shape has no parent.
       if (isUsed) parent!.isUsed = true;
@@ -129,9 +142,15 @@ export class Shapes {
   }
 
   #compile(shape: Shape): Constructor | undefined {
+    if (this.#compiledNames + shape.count > COMPILED_NAMES_MAX) {
+      shape.assembledCount = 0;
+      if (++this.#refusals === REFUSALS_MAX) this.#sweep();
+      return undefined;
+    }
     const names = namesOf(shape);
     if (!this.#mayCompile || !names.every((name) => IDENTIFIER.test(name))) return undefined;
     const properties = names.map((name, index) => `${name}: values[start + ${index}]`);
+    this.#compiledNames += shape.count;
     try {
       return new Function("values", "start", `return { ${properties.join(", ")} };`) as Constructor;
     } catch {
@@ -161,9 +180,9 @@ export function addProperty(object: Properties, name: string, value: unknown): v
 }
 
 /** A name that begins with a digit is taken for a key of a dictionary, such as an ID or a date. */
-function mayBeField(name: string): boolean {
+export function startsWithDigit(name: string): boolean {
   const first = codeUnitAt(name, 0);
-  return !(first >= 0x30 && first <= 0x39) && isFieldName(name);
+  return first >= 0x30 && first <= 0x39;
 }
 
 function hashOf(parent: Shape, name: string): number {

@@ -5,7 +5,7 @@
 // `full-msgpack-codec.ts`.
 
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
-import { findSurrogate } from "./wtf8.ts";
+import { hasSurrogate } from "./wtf8.ts";
 
 /** msgpack extensions with inline data: undefined, BigInt, typed array, Date, -0, string with a BOM. */
 const EXTENSIONS_WITH_BYTES = new Set([0x00, 0x42, 0x74, 0xff, 0x6e, 0x6f]);
@@ -33,8 +33,6 @@ export function scanValue(bytes: Uint8Array): string | readonly CutText[] {
 class Scan {
   readonly cutTexts: CutText[] = [];
   readonly #bytes: Uint8Array;
-  /** Whether the bytes contain an encoded surrogate, or something that looks like one. */
-  readonly #mayBeCut: boolean;
   /** Where the current value begins. */
   #head = 0;
   #position = 0;
@@ -44,7 +42,6 @@ class Scan {
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
-    this.#mayBeCut = findSurrogate(bytes, 0) >= 0;
   }
 
   run(): string | undefined {
@@ -82,18 +79,25 @@ class Scan {
 
   #extension(bytes: number, mayPrecedeValue: boolean): string | undefined {
     const type = this.#bytes[this.#position++] ?? -1;
-    if (type === CUT_TEXT) return this.#text(bytes);
     const skipped = this.#skip(bytes);
     if (skipped !== undefined) return skipped;
-    if (EXTENSIONS_WITH_BYTES.has(type)) return undefined;
+    if (EXTENSIONS_WITH_BYTES.has(type) || (type === CUT_TEXT && this.#maybeNoteCutText(bytes)))
+      return undefined;
     return mayPrecedeValue && EXTENSIONS_BEFORE_VALUE.has(type) ? this.#open(1) : "an unknown extension";
   }
 
   #text(size: number): string | undefined {
-    const start = this.#position;
-    if (this.#mayBeCut && findSurrogate(this.#bytes.subarray(start, start + size), 0) >= 0)
-      this.cutTexts.push([this.#head, start, start + size]);
-    return this.#skip(size);
+    const problem = this.#skip(size);
+    if (problem === undefined) this.#maybeNoteCutText(size);
+    return problem;
+  }
+
+  /** Notes the last `size` bytes if they have half a surrogate pair. */
+  #maybeNoteCutText(size: number): boolean {
+    const start = this.#position - size;
+    if (!hasSurrogate(this.#bytes, start, this.#position)) return false;
+    this.cutTexts.push([this.#head, start, this.#position]);
+    return true;
   }
 
   /** Enters a container of `count` values. Returns why it is invalid, if it is truncated or over a limit. */

@@ -10,7 +10,7 @@ import { Prng } from "../../../../src/base/hashing/prng.ts";
 import { FastMsgpackDecoder, NOT_PLAIN } from "../../../../src/client/values/fast-msgpack-decoder.ts";
 import { FastMsgpackEncoder } from "../../../../src/client/values/fast-msgpack-encoder.ts";
 import { packGeneral } from "../../../../src/client/values/full-msgpack-codec.ts";
-import { SHAPES_MAX, Shapes } from "../../../../src/client/values/shapes.ts";
+import { COMPILED_NAMES_MAX, SHAPES_MAX, Shapes } from "../../../../src/client/values/shapes.ts";
 import { findSurrogate } from "../../../../src/client/values/wtf8.ts";
 import { budget } from "../../../support/budget.ts";
 import { mutate } from "../../../support/fuzz/mutate.ts";
@@ -18,7 +18,7 @@ import { heapBytes } from "../../../support/heap-bytes.ts";
 import { plainValue, wide } from "./arbitraries.ts";
 
 /** Enough objects for a shape of a few names to be remembered and compiled. */
-const OFTEN = 100;
+const OFTEN = 300;
 
 const shown = (value: unknown) =>
   inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null, compact: true });
@@ -77,7 +77,7 @@ describe("The one-pass codec", () => {
 
   test.each([15, 16, 127, 128])("keeps recurring objects with %i properties, also as records", (count) => {
     const { roundTrip } = newCodec();
-    const rows = [...times(400, wide(count)), wide(count - 1), wide(count + 1), { ...wide(9), other: 1 }];
+    const rows = [...times(700, wide(count)), wide(count - 1), wide(count + 1), { ...wide(9), other: 1 }];
 
     expect(JSON.stringify(roundTrip(rows))).toBe(JSON.stringify(rows));
     expect(JSON.stringify(roundTrip(rows, true))).toBe(JSON.stringify(rows));
@@ -98,7 +98,7 @@ describe("The one-pass codec", () => {
     (length) => {
       const { reader } = newCodec();
       const bytes = packGeneral(["x".repeat(length), "y".repeat(4_000)]);
-      const kept = Array.from({ length: 5_000 }, () => (reader.read(bytes) as string[])[0]);
+      const kept = Array.from({ length: 50_000 }, () => (reader.read(bytes) as string[])[0]);
 
       const keptBytes = heapBytes();
       kept.fill(undefined);
@@ -166,6 +166,19 @@ describe("Shapes", () => {
     for (let id = 0; id < 2 * SHAPES_MAX; id++) roundTrip({ [`user${id}`]: { age: 1 }, [`item${id}`]: 2 });
 
     expect(shapes.size).toBe(1);
+  });
+
+  test("compiles a bounded number of names for rows with optional columns, and others once those are unused", () => {
+    const { roundTrip, reader } = newCodec();
+    const columns = Object.fromEntries(Array.from({ length: 31 }, (_, index) => [`column${index}`, 1]));
+    const late = packGeneral(times(1_000, { late: 1 }));
+    const bodies = watchCompiling();
+
+    for (let id = 0; id < 270; id++) roundTrip(times(OFTEN, { ...columns, [`optional${id}`]: 1 }));
+    expect(bodies).toHaveLength(COMPILED_NAMES_MAX / 32);
+    for (let left = 2_200; left > 0; left--) reader.read(late);
+
+    expect(bodies.at(-1)).toContain("late");
   });
 
   test("keeps the shapes in use, and learns new ones, while more than its limit come and go", () => {

@@ -412,3 +412,49 @@ describe("decodeValue on hostile bytes", () => {
     }
   });
 });
+
+describe.each([false, true])("encodeValue with records: %s", (useRecords) => {
+  const stored = (value: unknown): unknown => decodeValue(0, encodeValue(value, LIMIT, useRecords).bytes);
+
+  test.each([2, 200])("keeps each of %i values under its name when a proxy reorders the names", (count) => {
+    const names = Array.from({ length: count }, (_, index) => `name${index}`);
+    const row = Object.fromEntries(names.map((name) => [name, name]));
+
+    expect(stored(new Proxy(row, { ownKeys: () => names.reverse() }))).toEqual(row);
+  });
+
+  test("keeps each value under its name when a getter hides one name and shows another", () => {
+    const row = {
+      get a(): number {
+        Reflect.deleteProperty(this, "b");
+        Object.defineProperty(this, "d", { enumerable: true });
+        return 1;
+      },
+      b: 2,
+      c: 3,
+    };
+    Object.defineProperty(row, "d", { value: 4, configurable: true });
+
+    expect(stored(row)).toStrictEqual({ a: 1, c: 3, d: 4 });
+  });
+
+  test("stores a proxy that throws for names that it does not have", () => {
+    const get = (target: object, name: string): unknown =>
+      name === "toJSON" || Object.hasOwn(target, name) ? Reflect.get(target, name) : expect.unreachable();
+
+    expect(stored(new Proxy({ PORT: 80 }, { get }))).toEqual({ PORT: 80 });
+  });
+
+  test.each(["", "\ufffd", "\ufffd\ufffd\ufffd", "\ud83d"])("keeps Korean text that ends in %j", (end) => {
+    const text = "한국 호텔 ".repeat(50) + end;
+
+    for (const value of [[text], new Map([[text, Uint8Array.of(0xed, 0xa0, 0x80)]])])
+      expect(stored(value)).toEqual(value);
+  });
+});
+
+test("decodeValue refuses the extension for cut text around other text", () => {
+  const bytes = Buffer.from(`81c70977${Buffer.from("__proto__").toString("hex")}81a17801`, "hex");
+
+  expect(() => decodeValue(0, bytes)).toThrow("an unknown extension");
+});
