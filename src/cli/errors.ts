@@ -53,5 +53,13 @@ export function describeError(error: unknown): {
 } {
   const message = adviceForCommand(error instanceof Error ? error.message : String(error));
   if (!(error instanceof CacheError)) return { message };
-  return { message, code: error.code, ...(error.applied === undefined ? {} : { applied: error.applied }) };
+  // The SDK keeps a lock's name out of logs. Here the user has typed it.
+  const { name } = error.details;
+  const named =
+    typeof name === "string" ? message.replace(/^The lock/, (start) => `${start} ${name}`) : message;
+  return {
+    message: named,
+    code: error.code,
+    ...(error.applied === undefined ? {} : { applied: error.applied }),
+  };
 }

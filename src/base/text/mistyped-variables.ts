@@ -24,8 +24,18 @@ export function mistypedVariables(environment: Readonly<Record<string, string | 
     const [, prefix = "", rest = ""] = /^([a-z]+)[_-](.+)/i.exec(name) ?? [];
     if (nearestName(prefix, [PREFIX]) === undefined || SERVICE_LINK.test(name) || !environment[name])
       return [];
-    const nearest = nearestName(rest, VARIABLES);
+    const nearest = nearestName(
+      rest,
+      VARIABLES.filter((known) => hasWordsOf(rest, known)),
+    );
     if (nearest === undefined || environment[`${PREFIX}_${nearest}`]) return [];
     return [`The variable ${name} is ignored: did you mean ${PREFIX}_${nearest}?`];
   });
+}
+
+/** A name that lacks a word or has another is the application's own: VERSION is no typo of IF_VERSION. */
+function hasWordsOf(name: string, known: string): boolean {
+  const [words, knownWords] = [name.toUpperCase().split(/[_-]/), known.split("_")];
+  if (words.length !== knownWords.length) return words.join("") === knownWords.join("");
+  return words.every((word, index) => nearestName(word, knownWords.slice(index, index + 1)) !== undefined);
 }

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import type { Lock } from "../../index.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
-import { QuietExit } from "../errors.ts";
+import { describeError, QuietExit } from "../errors.ts";
 import { lifetime, option, timeout, withOptions } from "../options.ts";
 import { printMessage } from "../output/output.ts";
 import type { ProcessGroup } from "../process/process-group.ts";
@@ -95,7 +95,7 @@ async function supervise(
   let killTimer: NodeJS.Timeout | undefined;
   const onStop = (): void => group.terminate();
   const onLost = (): void => {
-    printMessage(`error: ${(lock.signal.reason as Error).message}: stopping the command`);
+    printMessage(`error: ${describeError(lock.signal.reason).message}: stopping the command`);
     group.terminate();
     killTimer = setTimeout(() => group.signal("SIGKILL"), killAfterMs);
   };

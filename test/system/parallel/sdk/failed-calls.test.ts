@@ -5,6 +5,7 @@ import { described } from "../../../../src/client/api/failed-calls.ts";
 import { type Cache, CacheError, connect, type EmbeddedNode } from "../../../../src/index.ts";
 import { closedAddress } from "../../../support/closed-address.ts";
 import { start, stopNodes } from "../../../support/redis-nodes.ts";
+import { ringhold } from "../../../support/run-command.ts";
 
 const KEY = "s3cret";
 const PATIENT = { timeout: 20_000 };
@@ -130,4 +131,24 @@ test("described removes the key from a node's refusal, which adapters print in w
     message: "User app may not read this key",
     details: { key: KEY },
   });
+});
+
+test("ringhold lock names a held lock, which the SDK names only in details.key and details.name", async () => {
+  await using _held = await cache.lock("nightly");
+
+  const { details, stack } = await awaitingFunction(() => cache.lock("nightly"));
+  const { stderr } = await ringhold([
+    "lock",
+    "nightly",
+    "--server",
+    node.url,
+    "--timeout",
+    "20s",
+    "--",
+    "true",
+  ]);
+
+  expect(details).toEqual({ operation: "lock", key: "nightly", name: "nightly" });
+  expect(stack).not.toContain("lock nightly");
+  expect(stderr).toContain("The lock nightly is already held");
 });

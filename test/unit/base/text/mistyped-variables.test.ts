@@ -9,6 +9,7 @@ import { ringhold } from "../../../support/run-command.ts";
 test.each([
   ["RINGHOLD_URI", "RINGHOLD_URL"],
   ["RINGHOLD_SECRETFILE", "RINGHOLD_SECRET_FILE"],
+  ["RINGHOLD_TLS_CRT", "RINGHOLD_TLS_CERT"],
   ["RINGOLD_JOIN", "RINGHOLD_JOIN"],
   ["ringhold_url", "RINGHOLD_URL"],
 ])("mistypedVariables takes %s for %s, unless that is set too", (name, meant) => {
@@ -25,6 +26,7 @@ test.each([
     "RINGHOLD_NODES_PORT",
     "RINGHOLD_PORT_7400_TCP",
   ],
+  ...["RINGHOLD_VERSION", "RINGHOLD_REDIS_HOST", "RINGHOLD_SECRET_NAME", "RINGHOLD_CLUSTER_ID"],
   ...["RINGHOLD_OPTIONS", "REDIS_URL", "PATH"],
 ])("mistypedVariables accepts %s", (name) => {
   expect(mistypedVariables({ [name]: "x" })).toEqual([]);
