@@ -10,6 +10,7 @@
 //
 // While the cluster is unreachable, reads miss, except for the pages of the build.
 
+import { hasDefaultTtl } from "../base/default-ttl.ts";
 import type { Cache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
 import { failureReporter, type ReportFailure } from "./internal/failure-reporter.ts";
@@ -270,11 +271,12 @@ class PageCacheHandler {
     const prerendered = fetchCache ? undefined : this.#release.prerendered;
     const isReplacement = await prerendered?.isReplacedBy(key, page, context);
     const kept: StoredPage = { lastModified, value: page, cacheControl, tags, isReplacement };
+    const cache = await this.#cache;
     // Only its own build reads a page, so it must not stay for good.
-    const ttlDefault = fetchCache ? undefined : PAGE_TTL_MS;
+    const ttlDefault = fetchCache || hasDefaultTtl(cache) ? undefined : PAGE_TTL_MS;
     const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : ttlDefault;
     await Promise.all([
-      (await this.#cache).set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) }),
+      cache.set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) }),
       isReplacement ? prerendered?.replace(key) : undefined,
     ]);
   }

@@ -1,6 +1,7 @@
 // The public `Cache` API and its documentation. Reads are implemented in `cache-reads.ts` and writes in
 // `cache-writes.ts`. Routing, failover and deadlines are in `client-core.ts`.
 
+import { DEFAULT_TTL_MS } from "../../base/default-ttl.ts";
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import { LOCK_PREFIX } from "../../base/keys/lock-format.ts";
 import { TRACED_CALLS } from "../../base/traced-calls.ts";
@@ -91,6 +92,11 @@ export class Cache {
     traceCalls(Cache.prototype, { methods: TRACED_CALLS }, (cache, key) =>
       typeof key === "string" ? cache.#context.prefix + key : undefined,
     );
+    Object.defineProperty(Cache.prototype, DEFAULT_TTL_MS, {
+      value(this: Cache): number {
+        return this.#context.keep.ttlMs;
+      },
+    });
   }
 
   readonly #driver: ClientDriver;

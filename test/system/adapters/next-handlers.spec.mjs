@@ -327,6 +327,38 @@ describe("pageCacheHandler", () => {
     expect(isStale(await handler.get("/tagged", PAGES))).toBe(false);
   });
 
+  test("serves a revalidated page after another build in the same folder, dated by its first worker", async () => {
+    const [view, context] = [cache.view("rebuilt:"), writeBuild()];
+    const [stamp, before] = [join(context.serverDistDir, "pages/ringhold-built.txt"), Date.now() - 60_000];
+    writeFileSync(stamp, String(before));
+    utimesSync(stamp, new Date(before), new Date(before));
+    await handlerOfBuild(view, "previous").revalidateTag("_N_T_/static");
+
+    vi.stubEnv("NEXT_PHASE", "phase-production-build");
+    new (pageCacheHandler(view))(context);
+    const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
+    new (pageCacheHandler(view))(context);
+    clock.mockRestore();
+    vi.unstubAllEnvs();
+
+    const page = await new (pageCacheHandler(view))(context).get("/static", PAGES);
+    expect(page?.lastModified).toBeLessThan(Date.now() + 30_000);
+  });
+
+  test.each([
+    [10, undefined],
+    [60, 3600],
+  ])("keeps a page for %i minutes with a default TTL of 10 and an expire of %s", async (minutes, expire) => {
+    const view = cache.view("default-ttl:", { ttl: "10m" });
+
+    await handlerOfBuild(overriding(view, {})).set("/other", PAGES, {
+      cacheControl: { revalidate: false, expire },
+    });
+
+    const { expiresAt } = await view.getEntry("next:page:1:/other");
+    expect(Math.round((expiresAt - Date.now()) / 60_000)).toBe(minutes);
+  });
+
   test("misses a revalidated page on a later copy of a build that ran without the handler", async () => {
     const [view, copy] = [cache.view("unstamped:"), writeBuild()];
     const first = handlerOfBuild(view);
