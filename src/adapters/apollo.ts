@@ -30,7 +30,9 @@ export class ApolloCache {
 
   /** @param options `ttl` in seconds; without it the value stays until it is evicted. */
   set(key: string, value: string, { ttl }: { ttl?: number | null } = {}): Promise<void> {
-    return this.#values.set({ key, value, ttl: ttl === 0 ? 0 : libraryTtl(ttl, SECONDS) });
+    // Unlike in other libraries, 0 deletes the entry, and the cache refuses NaN.
+    const lifetime = typeof ttl === "number" ? ttl * SECONDS : libraryTtl(ttl, SECONDS);
+    return this.#values.set({ key, value, ttl: lifetime });
   }
 
   delete(key: string): Promise<boolean> {

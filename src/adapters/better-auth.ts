@@ -4,6 +4,7 @@
 
 import { LRUCache } from "lru-cache";
 import type { Cache } from "../index.ts";
+import { throwWithoutKey } from "./internal/error-keys.ts";
 import { failureReporter } from "./internal/failure-reporter.ts";
 import { Counters } from "./internal/fixed-window-counters.ts";
 import { isFull, LibraryStore } from "./internal/key-value-store.ts";
@@ -51,7 +52,7 @@ export function secondaryStorage(
   const counters = new Counters(evictable);
   const local = new LRUCache<string, number>({ maxSize: LOCAL_CHARACTERS_MAX, noUpdateTTL: true });
   const reportOutdated = failureReporter(`Upgrade Better Auth to ${VERSION_MIN} or later`);
-  return {
+  return withoutKeysInErrors({
     get: async (key) => (await store.get(key)) ?? null,
     getAndDelete: async (key) => (await store.take(key)) ?? null,
     async set(key, value, ttl) {
@@ -83,5 +84,16 @@ export function secondaryStorage(
     async delete(key) {
       await store.delete(key);
     },
+  });
+}
+
+/** The keys are session and verification tokens. */
+function withoutKeysInErrors(storage: SecondaryStorage): SecondaryStorage {
+  return {
+    get: (key) => storage.get(key).catch(throwWithoutKey),
+    getAndDelete: (key) => storage.getAndDelete(key).catch(throwWithoutKey),
+    set: (key, value, ttl) => storage.set(key, value, ttl).catch(throwWithoutKey),
+    increment: (key, ttl) => storage.increment(key, ttl).catch(throwWithoutKey),
+    delete: (key) => storage.delete(key).catch(throwWithoutKey),
   };
 }

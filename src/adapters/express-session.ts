@@ -3,6 +3,7 @@
 
 import { type SessionData, Store } from "express-session";
 import { type Cache, type CacheEntry, CacheError, type ReadOptions, type Ttl } from "../index.ts";
+import { throwWithoutKey } from "./internal/error-keys.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { SessionRenewals } from "./internal/session-renewals.ts";
 import { libraryTtl, SECONDS } from "./internal/ttl.ts";
@@ -199,5 +200,5 @@ function generationOf(session: object | null, id: string): string {
 }
 
 function answer<T>(promise: Promise<T>, done: Done<T> = () => {}): void {
-  promise.then((result) => done(null, result), done);
+  promise.catch(throwWithoutKey).then((result) => done(null, result), done);
 }

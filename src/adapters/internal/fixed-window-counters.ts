@@ -2,6 +2,7 @@
 // expires.
 
 import type { Cache } from "../../index.ts";
+import { throwWithHiddenKey } from "./error-keys.ts";
 import { rethrowingReporter } from "./failure-reporter.ts";
 import { FloodGuard, type Window } from "./flood-guard.ts";
 import { nameOf } from "./long-key-hashing.ts";
@@ -56,7 +57,9 @@ export class Counters {
 
   /** Returns the current window, if any. Skips the in-process near cache: other processes increment too. */
   async read(key: Key): Promise<Window | undefined> {
-    const entry = await this.#cache.getEntry<number>(this.#nameOf(key), { near: false });
+    const entry = await this.#cache
+      .getEntry<number>(this.#nameOf(key), { near: false })
+      .catch(throwWithHiddenKey);
     if (entry === undefined) return undefined;
     const window = { count: entry.value, endsAt: entry.expiresAt ?? 0 };
     return { ...window, count: window.count + this.#floods.unsentIn(String(key), window) };
@@ -70,19 +73,22 @@ export class Counters {
     if (window === undefined || window.count <= 0) return window;
     const name = this.#nameOf(key);
     const options = { ttl: ttlOf(Math.max(WINDOW_MS_MIN, windowMs)) };
-    const count = await this.#cache.increment(name, -1, options);
+    const count = await this.#cache.increment(name, -1, options).catch(throwWithHiddenKey);
     // Undo a decrement below 0. The window ended, or another refund ran, after the count was read.
-    if (count < 0) await this.#cache.increment(name, 1, options);
+    if (count < 0) await this.#cache.increment(name, 1, options).catch(throwWithHiddenKey);
     return { ...window, count: Math.max(0, count) };
   }
 
   /** Makes the current window end `windowMs` from now. */
   async extend(key: Key, windowMs: number): Promise<void> {
-    await this.#cache.touch(this.#nameOf(key), ttlOf(windowMs));
+    await this.#cache.touch(this.#nameOf(key), ttlOf(windowMs)).catch(throwWithHiddenKey);
   }
 
   delete(key: Key): Promise<boolean> {
-    return this.#cache.delete(this.#nameOf(key)).finally(() => this.#floods.forget(String(key)));
+    return this.#cache
+      .delete(this.#nameOf(key))
+      .catch(throwWithHiddenKey)
+      .finally(() => this.#floods.forget(String(key)));
   }
 
   #nameOf(key: Key): string {

@@ -70,3 +70,9 @@ test("KeyvRinghold refuses a TTL that is neither a number nor a duration", async
 
   await expect(stored).rejects.toMatchObject({ code: "ERR_INVALID_ARGUMENT" });
 });
+
+test("ApolloCache refuses a TTL of NaN", async () => {
+  const stored = new ApolloCache(root.view("refused:")).set("a", "1", { ttl: Number.NaN });
+
+  await expect(stored).rejects.toMatchObject({ code: "ERR_INVALID_ARGUMENT" });
+});
