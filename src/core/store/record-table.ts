@@ -15,6 +15,7 @@ import { METADATA_BYTES_MAX, metadataBytesOf } from "../shared/entry-metadata.ts
 import { DatabaseCounts } from "./database-counts.ts";
 import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
 import type { KeyBuffer } from "./key-buffer.ts";
+import { LargestValues } from "./largest-values.ts";
 import { copyValue, type PackedEntry } from "./packed-entry.ts";
 import {
   assertHeader,
@@ -91,6 +92,8 @@ export class RecordTable {
   readonly log: SegmentLog;
   readonly index: SlotIndex;
   readonly ledger = new SlotCounters();
+  /** Created with the first chunked value. */
+  #largest: LargestValues | undefined;
   /** Value counts per numbered database. Created only when a database other than 0 is used or flushed. */
   #databases: DatabaseCounts | undefined;
   /** Whether a hash was ever stored whose fields all expire. Until then no value is checked for that. */
@@ -145,6 +148,16 @@ export class RecordTable {
       if (oldest === 0 || compareVersions(version, this.versionOf(oldest)) < 0) oldest = ref;
     }
     return oldest;
+  }
+
+  /** Returns the addresses of the largest values in these slots, and of any keys with the same hashes. */
+  findLargest(slots: ReadonlySet<number>): ReadonlySet<number> {
+    const refs = new Set<number>();
+    for (const [slot, hash] of this.#largest ?? []) {
+      if (!slots.has(slot)) continue;
+      for (let ref = this.index.seek(slot, hash); ref !== 0; ref = this.index.next()) refs.add(ref);
+    }
+    return refs;
   }
 
   isTombstone(ref: number): boolean {
@@ -390,6 +403,10 @@ export class RecordTable {
     if (isValue && (this.#databases !== undefined || codeUnitAt(entry.key, 0) === 0))
       this.#countValue(slot, words, at);
     this.ledger.add(slot, hash, entry, isValue);
+    if (isLarge && isValue) {
+      this.#largest ??= new LargestValues();
+      this.#largest.add(slot, hash, valueLengthAt(words, at));
+    }
     if (replaced === 0) this.index.insert(slot, hash, ref);
     else if (!isInPlace) {
       this.index.replace(slot, hash, replaced, ref);
@@ -534,6 +551,7 @@ export class RecordTable {
     if (isValue) this.#databases?.subtract(slotAt(words, at), databaseAt(words, at), versionAt(words, at));
     if (isValue && dueAt(words, at) !== 0)
       this.expiring?.subtract(slotAt(words, at), databaseAt(words, at), versionAt(words, at));
+    if ((words[at]! & LARGE) !== 0) this.#largest?.remove(slotAt(words, at), hashAt(words, at));
     this.ledger.subtract(slotAt(words, at), hashAt(words, at), this.versionOf(ref), isValue);
   }
 
@@ -600,6 +618,7 @@ export class RecordTable {
     this.ledger.orphan(slot);
     this.#databases?.dropSlot(slot);
     this.expiring?.dropSlot(slot);
+    this.#largest?.dropSlot(slot);
     this.index.dropSlot(slot);
     return true;
   }

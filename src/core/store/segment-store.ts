@@ -605,13 +605,19 @@ export class SegmentStore implements Store {
 
   *heads(slot: Slot, after?: WalkPosition): Generator<EntryHead, void> {
     for (const refs of this.#refsByTable(slot, after)) {
-      for (const ref of refs) {
-        const key = this.#recordTable.keyOf(ref);
-        yield this.#isRecordInvalidated(ref, key)
-          ? headOf(invalidatedEntryOf(this.#recordTable.tombstoneOf(ref)))
-          : this.#asRead(this.#recordTable.headOf(ref, key), ref);
-      }
+      for (const ref of refs) yield this.#listedHead(ref);
     }
+  }
+
+  largestHeads(slots: ReadonlySet<Slot>): readonly EntryHead[] {
+    return [...this.#recordTable.findLargest(slots)].map((ref) => this.#listedHead(ref));
+  }
+
+  #listedHead(ref: number): EntryHead {
+    const key = this.#recordTable.keyOf(ref);
+    return this.#isRecordInvalidated(ref, key)
+      ? headOf(invalidatedEntryOf(this.#recordTable.tombstoneOf(ref)))
+      : this.#asRead(this.#recordTable.headOf(ref, key), ref);
   }
 
   *versionsAbove(slot: Slot, above: number): Generator<readonly [string, number], void> {

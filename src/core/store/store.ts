@@ -321,6 +321,8 @@ export interface Store {
   heads(slot: Slot, after?: WalkPosition): Iterable<EntryHead>;
   /** The keys and versions of the slot's entries that are newer than `version`. Decodes no other entry. */
   versionsAbove?(slot: Slot, version: number): Iterable<readonly [key: string, version: number]>;
+  /** Like {@link Store.heads}, for the largest values in these slots (`largest-values.ts`). Bounded cost. */
+  largestHeads?(slots: ReadonlySet<Slot>): readonly EntryHead[];
   /** The number of values in the slot. */
   count(slot: Slot): number;
   /** The number of values in a numbered database: in one hash slot, or in all. Constant cost. */

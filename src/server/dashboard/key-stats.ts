@@ -1,9 +1,10 @@
 // Estimates key counts and sizes by prefix, by sampling some of the slots that this node owns (large slots
 // only in part). Each node reports its own slots, so the reports add up to the cluster's total.
+// A sample would miss a few large values, or multiply one. So those that the store knows are counted exactly.
 
 import type { Slot } from "../../base/ids.ts";
 import { describeKey } from "../../base/keys/redis-key-encoding.ts";
-import type { Store } from "../../core/store/store.ts";
+import type { EntryHead, Store } from "../../core/store/store.ts";
 import type { PrefixShare } from "../../dashboard/node-and-cluster-reports.ts";
 
 /** The most keys read from one slot (about 1 ms of work). No further slot is sampled after this many keys. */
@@ -15,52 +16,57 @@ const PREFIX_CHARACTERS_MAX = 64;
 export interface KeyStats {
   /** Estimated keys and bytes per prefix in all of the node's own slots, largest first. */
   readonly prefixes: readonly PrefixShare[];
-  /** The largest of the sampled keys. */
+  /** The largest of the sampled keys and of the store's large values. */
   readonly largest: readonly (readonly [key: string, bytes: number])[];
 }
+
+/** An entry, and the number of keys that it represents. */
+type Sampled = readonly [head: EntryHead, weight: number];
 
 /** Samples the `owned` slots, and returns the prefixes and keys that use the most bytes. */
 export function sampleKeyStats(
   owned: readonly Slot[],
-  store: Pick<Store, "heads" | "count">,
+  store: Pick<Store, "heads" | "count" | "largestHeads">,
   random: () => number,
 ): KeyStats {
+  const known = store.largestHeads?.(new Set(owned)) ?? [];
+  const knownKeys = new Set(known.map(({ key }) => key));
+  const others = sample(owned, store, random).filter(([{ key }]) => !knownKeys.has(key));
   const byPrefix = new Map<string, { keys: number; bytes: number }>();
-  let largest: (readonly [string, number])[] = [];
-  let keys = 0;
-  let slots = 0;
-  const first = Math.floor(random() * owned.length);
-  for (; slots < Math.min(SLOTS_MAX, owned.length) && keys < KEYS_MAX; slots++) {
-    const slot = owned[(first + slots) % owned.length]!;
-    // The number of keys that each sampled key represents.
-    const weight = Math.max(1, store.count(slot) / KEYS_MAX);
-    let left = KEYS_MAX;
-    for (const { key: stored, size } of store.heads(slot)) {
-      if (left-- === 0) break;
-      keys++;
-      if (size === undefined) continue;
-      const key = describeKey(stored);
-      const prefix = prefixOf(key);
-      const known = byPrefix.get(prefix) ?? { keys: 0, bytes: 0 };
-      byPrefix.set(prefix, { keys: known.keys + weight, bytes: known.bytes + weight * size });
-      largest.push([key, size]);
-      if (largest.length >= 4 * SHOWN) largest = longest(largest);
-    }
+  const sizes: (readonly [string, number])[] = [];
+  for (const [{ key: stored, size }, weight] of [...known.map((head): Sampled => [head, 1]), ...others]) {
+    if (size === undefined) continue;
+    const key = describeKey(stored);
+    const prefix = prefixOf(key);
+    const sum = byPrefix.get(prefix) ?? { keys: 0, bytes: 0 };
+    byPrefix.set(prefix, { keys: sum.keys + weight, bytes: sum.bytes + weight * size });
+    sizes.push([key, size]);
   }
-  const scale = slots === 0 ? 0 : owned.length / slots;
   const prefixes = [...byPrefix]
-    .map(([prefix, sum]) => ({
-      prefix,
-      keys: Math.round(sum.keys * scale),
-      bytes: Math.round(sum.bytes * scale),
-    }))
+    .map(([prefix, sum]) => ({ prefix, keys: Math.round(sum.keys), bytes: Math.round(sum.bytes) }))
     .sort((a, b) => b.bytes - a.bytes)
     .slice(0, SHOWN);
-  return { prefixes, largest: longest(largest) };
+  return { prefixes, largest: sizes.sort((a, b) => b[1] - a[1]).slice(0, SHOWN) };
 }
 
-function longest(pairs: readonly (readonly [string, number])[]): (readonly [string, number])[] {
-  return [...pairs].sort((a, b) => b[1] - a[1]).slice(0, SHOWN);
+function sample(
+  owned: readonly Slot[],
+  store: Pick<Store, "heads" | "count">,
+  random: () => number,
+): readonly Sampled[] {
+  const sampled: Sampled[] = [];
+  let slots = 0;
+  const first = Math.floor(random() * owned.length);
+  for (; slots < Math.min(SLOTS_MAX, owned.length) && sampled.length < KEYS_MAX; slots++) {
+    const slot = owned[(first + slots) % owned.length]!;
+    const weight = Math.max(1, store.count(slot) / KEYS_MAX);
+    let left = KEYS_MAX;
+    for (const head of store.heads(slot)) {
+      if (left-- === 0) break;
+      sampled.push([head, weight]);
+    }
+  }
+  return sampled.map(([head, weight]) => [head, (weight * owned.length) / slots]);
 }
 
 /** The key up to its first `:`, `/` or `.`, the usual separators; "" if there is none. */
