@@ -29,6 +29,12 @@ import type { ConnectionBudget } from "../resources/file-descriptors.ts";
 import type { Credentials } from "../security/credentials.ts";
 import { ConnectionGate } from "./connection-limiter.ts";
 
+/** Why the gate or a handshake refuses a connection. */
+const REFUSAL_CODES: readonly string[] = [
+  ...Object.keys(CONNECTION_LIMITS),
+  ...["strangers", "time", "accept"],
+  ...["ERR_PROTOCOL", "ERR_TIMEOUT", "ERR_UNAUTHORIZED", "ERR_UNREACHABLE"],
+];
 /** Timeout for DNS lookup, TCP, TLS and handshake together: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
 /** The log names each connection limit at most this often. */
@@ -63,8 +69,8 @@ export class LinkEndpoint {
   readonly #ports: LinkEndpointPorts;
   readonly #acceptor: LinkAcceptor;
   readonly #dials = new AbortController();
-  /** The limits start at 0, because Prometheus sees no increase in a counter's first sample. */
-  readonly #refusals = new Map(Object.keys(CONNECTION_LIMITS).map((limit) => [limit, 0]));
+  /** The counts start at 0, because Prometheus sees no increase in a counter's first sample. */
+  readonly #refusals = new Map(REFUSAL_CODES.map((code) => [code, 0]));
   readonly #warnedMs = new Map<ConnectionLimit, number>();
 
   constructor(setup: LinkEndpointSetup, ports: LinkEndpointPorts) {

@@ -5,6 +5,7 @@
 // lifecycle, and `debug` is the rest, including everything that can happen per request.
 
 import type { BoundedTable, NodeEvent } from "../../core/events.ts";
+import { EVENT_LABELS } from "./event-labels.ts";
 import type { NodeLogger } from "./logger.ts";
 import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
 
@@ -200,6 +201,14 @@ export class EventRecorder {
   constructor(logger: NodeLogger, listener?: (event: NodeEvent) => void) {
     this.#logger = logger;
     this.#listener = listener;
+    // Prometheus sees no increase in a counter's first sample, so every series starts at 0.
+    for (const [type, [counter, help]] of Object.entries(COUNTERS)) {
+      const [name, counts = {}] = EVENT_LABELS[type as NodeEvent["type"]] ?? [];
+      if (name === undefined) this.#count({ counter, help, by: 0 });
+      else
+        for (const value of Object.keys(counts)) this.#count({ counter, help, by: 0, label: [name, value] });
+    }
+    this.#count({ ...CLOCK_RIGHT, by: 0 });
   }
 
   /**
@@ -219,7 +228,7 @@ export class EventRecorder {
     }
   }
 
-  /** Writes a counter for each event type that has occurred. */
+  /** Writes a counter for each event type. */
   write(writer: MetricWriter, { hasDeprecated = true }: MetricsOptions = {}): void {
     for (const [counter, { help, samples }] of this.#counters) {
       // Prometheus expects seconds. The older metric in milliseconds is kept for existing dashboards.
@@ -234,7 +243,7 @@ export class EventRecorder {
     }
   }
 
-  #count({ counter, help, by = 1, label }: EventDescription): void {
+  #count({ counter, help, by = 1, label }: Omit<EventDescription, "level" | "text">): void {
     let entry = this.#counters.get(counter);
     if (entry === undefined) {
       entry = { help, samples: new Map() };

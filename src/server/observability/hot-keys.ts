@@ -9,7 +9,7 @@ import { describeKey } from "../../base/keys/redis-key-encoding.ts";
 import { maskKey } from "./mask-key.ts";
 import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
 
-/** One in this many reads is sampled. Must be a power of two. */
+/** One in this many reads is sampled. The gaps are random, because reads often repeat in a pattern. */
 const SAMPLED = 64;
 const COUNTERS = 64;
 const HALF_LIFE_MS = 10_000;
@@ -33,9 +33,15 @@ export class HotKeys {
   #reads = 0;
   #samples = 0;
   #lastDecay = { atMs: Number.NEGATIVE_INFINITY, reads: 0 };
+  #nextSampled = SAMPLED;
+  readonly #random: () => number;
+
+  constructor(random: () => number = Math.random) {
+    this.#random = random;
+  }
 
   read(key: string): void {
-    if ((++this.#reads & (SAMPLED - 1)) === 0) this.#sample(key);
+    if (++this.#reads === this.#nextSampled) this.#sample(key);
   }
 
   /** Halves all counts once per half-life, or drops them if nothing was read. Takes monotonic time. */
@@ -73,6 +79,7 @@ export class HotKeys {
   }
 
   #sample(key: string): void {
+    this.#nextSampled += 1 + Math.floor(this.#random() * (2 * SAMPLED - 1));
     this.#samples++;
     const counter = this.#counters.get(key) ?? { count: this.#makeRoom(), own: 0 };
     counter.count++;

@@ -79,13 +79,12 @@ export class RequestMetrics {
     return { calls, errors: calls - fine, hits: this.#hits, misses: this.#misses, times };
   }
 
-  /** Writes the request metrics for every kind, omitting error codes that never occurred. */
+  /** Writes the request metrics for every kind and outcome, so that Prometheus sees a first error. */
   write(writer: MetricWriter, options?: MetricsOptions): void {
     writer.metric("ringhold_requests_total", "counter", "Client requests answered, by kind and outcome");
     for (const [kind, { outcomes }] of this.#kinds) {
       for (const [index, outcome] of OUTCOMES.entries()) {
-        const count = outcomes[index] ?? 0;
-        if (count > 0 || outcome === "ok") writer.sample("ringhold_requests_total", { kind, outcome }, count);
+        writer.sample("ringhold_requests_total", { kind, outcome }, outcomes[index]!);
       }
     }
     writer.metric("ringhold_reads_total", "counter", "Client reads answered, by hit or miss");

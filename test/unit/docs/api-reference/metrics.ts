@@ -10,7 +10,7 @@ export function metricsSections(): readonly string[] {
   return [
     "## Metrics",
     "Metrics of secrets, snapshots, CPU quotas and the Redis port exist only on a node that has them.\n" +
-      "The counter of an event appears when the event first occurs.",
+      "Counters start at 0 for every value of their labels.",
     table(["metric", "type", "labels", "meaning"], metricRows()),
     "## Events",
     "A node logs each event with [its fields](status.md#nodeevent).",

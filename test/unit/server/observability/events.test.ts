@@ -164,6 +164,24 @@ describe("metricsPage", () => {
     }
   });
 
+  test("has every series before its first event or error, with the value 0", () => {
+    const parts = { events: new EventRecorder(recordingLogger().logger), requests: new RequestMetrics() };
+    const seriesOf = (page: string) => page.match(/^[a-z]\S+/gm);
+    const before = metricsPage(parts, aStatus(), shell);
+    expect(counters(parts.events)).not.toMatch(/^\w\S+ [^0]/m);
+
+    for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) {
+      const flipped = Object.entries(event).map(([name, value]) => [
+        name,
+        typeof value === "boolean" ? !value : value,
+      ]);
+      for (const each of [event, Object.fromEntries(flipped)]) parts.events.record(each);
+    }
+    parts.requests.observe("write", "ERR_FULL", 1);
+
+    expect(seriesOf(metricsPage(parts, aStatus(), shell))).toEqual(seriesOf(before));
+  });
+
   test("includes status, connection and process metrics", () => {
     const events = new EventRecorder(recordingLogger().logger);
     const page = metricsPage({ events, requests: new RequestMetrics() }, aStatus({ isSafe: false }), shell);

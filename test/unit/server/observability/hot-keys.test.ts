@@ -5,8 +5,8 @@ import { type MetricsOptions, MetricWriter } from "../../../../src/server/observ
 
 describe("HotKeys", () => {
   test("top returns the most-read keys and their shares among 100,000 others", () => {
-    const keys = new HotKeys();
     const prng = new Prng(1);
+    const keys = new HotKeys(() => prng.float());
     for (let read = 0; read < 1_000_000; read++) {
       const drawn = prng.float();
       keys.read(drawn < 0.3 ? "first" : drawn < 0.4 ? "second" : `other${prng.below(100_000)}`);
@@ -18,6 +18,15 @@ describe("HotKeys", () => {
     expect(first![1]).toBeCloseTo(0.3, 1);
     expect(second![1]).toBeCloseTo(0.1, 1);
     expect(others).toEqual([]);
+  });
+
+  test.each([2, 3, 4, 8])("top gives equal shares to %i keys that are read in turn", (count) => {
+    const prng = new Prng(count);
+    const keys = new HotKeys(() => prng.float());
+
+    for (let read = 0; read < 200_000; read++) keys.read(`key${read % count}`);
+
+    expect(keys.top().map(([, share]) => share)).toEqual(Array(count).fill(expect.closeTo(1 / count, 1)));
   });
 
   test("top drops a key that has not been read for a minute", () => {
@@ -58,7 +67,8 @@ describe("HotKeys", () => {
 });
 
 function keysAfter(reads: Readonly<Record<string, number>>): HotKeys {
-  const keys = new HotKeys();
+  // Every gap between samples has the mean length.
+  const keys = new HotKeys(() => 0.5);
   for (const [key, count] of Object.entries(reads)) for (let read = 0; read < count; read++) keys.read(key);
   return keys;
 }
