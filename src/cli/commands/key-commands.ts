@@ -1,6 +1,6 @@
 // The commands that read and write keys: get, set (in set.ts), del, incr, ttl, touch, has, keys, size, clear
 // and locate. A command that finds its key absent exits with code 1.
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { wallMs } from "../../io/time/clock.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
@@ -47,8 +47,10 @@ export function keyCommands(): Command[] {
       option("--limit <count>", "maximum number of keys", { parse: integer(1, Number.MAX_SAFE_INTEGER) }),
     ]).action(listKeys),
     clientCommand("size", "print the approximate number of keys").action(size),
-    clientCommand("clear", "delete every key of the cluster")
-      .addOption(option("--yes", "confirm the deletion"))
+    clientCommand("clear", "delete every key of the cluster, or those with a prefix")
+      // No variable: a RINGHOLD_PREFIX that is meant for `keys` must not decide what is deleted.
+      .addOption(new Option("--prefix <text>", "only keys that begin with this text"))
+      .addOption(option("--yes", "confirm the deletion of every key"))
       .action(clear),
     clientCommand("locate <key>", "print a key's slot and the nodes that keep it, owner first").action(
       locate,
@@ -130,11 +132,17 @@ function size(options: ConnectionOptions): Promise<void> {
   });
 }
 
-async function clear(options: ConnectionOptions & { yes?: boolean }): Promise<void> {
-  if (!options.yes) throw new UsageError("clear deletes every key of the cluster: add --yes to confirm");
+async function clear(options: ConnectionOptions & { yes?: boolean; prefix?: string }): Promise<void> {
+  const { prefix } = options;
+  // Without quotes, an empty shell variable leaves the next flag in its place.
+  if (prefix === "" || prefix?.startsWith("--"))
+    throw new UsageError("--prefix must not be empty or a flag: to delete every key, use only --yes");
+  if (prefix?.endsWith("*")) printMessage("note: --prefix is not a pattern, so * matches only itself");
+  if (prefix === undefined && !options.yes)
+    throw new UsageError("clear deletes every key of the cluster: add --yes to confirm");
   await withCache(options, async (cache) => {
-    await cache.clear();
-    printResult(options, { cleared: true }, "OK");
+    await (prefix === undefined ? cache : cache.view(prefix)).clear();
+    printResult(options, withoutUndefined({ cleared: true, prefix }), "OK");
   });
 }
 

@@ -165,6 +165,37 @@ describe("ringhold incr, ttl, touch, has, del, locate, keys, size, clear", () =>
     });
   });
 
+  test.each([[[]], [["--yes"]]])(
+    "clear --prefix with %j deletes only the keys with the prefix",
+    async (flags) => {
+      const keys = ["café:1", "café:2", "café"];
+      for (const key of keys) await run("set", key, "x");
+
+      expect(await run("clear", "--prefix", "café:", ...flags)).toEqual({
+        code: 0,
+        stdout: "OK\n",
+        stderr: "",
+      });
+      expect(await node.cache().getMany(keys)).toEqual([undefined, undefined, "x"]);
+    },
+  );
+
+  test.each([
+    [["--prefix", "", "--yes"], 2, "must not be empty"],
+    [["--prefix", "--yes"], 2, "must not be empty"],
+    [["--prefix", "kept*"], 0, "not a pattern"],
+    [[], 2, "add --yes"],
+  ])("clear with %j deletes nothing and says why, whatever RINGHOLD_PREFIX is", async (flags, code, text) => {
+    await run("set", "kept", "x");
+
+    const end = await ringhold(["clear", ...flags], {
+      env: { RINGHOLD_URL: node.url, RINGHOLD_PREFIX: "k" },
+    });
+
+    expect(end).toMatchObject({ code, stderr: expect.stringContaining(text) });
+    expect(await node.cache().has("kept")).toBe(true);
+  });
+
   test("keys lists, size counts, and clear --yes empties", async () => {
     await run("clear", "--yes");
     for (const key of ["a:1", "a:2", "b:1"]) await run("set", key, "x");
