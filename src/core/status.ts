@@ -11,7 +11,7 @@ import { configuredPlace, isInRing, type MemberRecord, wantedPlace } from "./mes
 import type { TopologyMember } from "./messages/replies.ts";
 import type { NodeCoreOptions, RecoverMode } from "./options.ts";
 import type { ChangeStatus } from "./rebalance/ring-change-status.ts";
-import type { CopyCounts } from "./repair/slot-copy-job.ts";
+import type { CopyCounts } from "./repair/copy-counts.ts";
 import { countSlots } from "./ring/count-slots.ts";
 import type { Tolerance } from "./ring/fault-domains.ts";
 import type { LayoutMember } from "./ring/layout.ts";

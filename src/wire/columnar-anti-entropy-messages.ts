@@ -71,7 +71,7 @@ function readAfters(bytes: PackedReader, count: number): string[] {
 }
 
 export const pull: Columns<Pull> = {
-  takes: () => true,
+  takes: ({ listing }) => listing === undefined,
   write(run, out) {
     writeIds(run, out);
     writeRingIds(run, out);
@@ -118,7 +118,7 @@ export const pull: Columns<Pull> = {
 };
 
 export const pulled: Columns<PullReply> = {
-  takes: () => true,
+  takes: ({ differences }) => differences === undefined,
   write(run, out) {
     writeIds(run, out);
     write(run, out, ({ status }) => STATUS.numbers[status]);

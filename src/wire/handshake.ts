@@ -40,6 +40,7 @@ import {
   DIRECT,
   EVENTS,
   EXACT,
+  FINGERPRINTS,
   FOLLOW,
   FOLLOW_RULES,
   HASH_ORDER,
@@ -84,13 +85,14 @@ import {
   list,
   memberIdOrNone,
   oneOf,
+  optional,
   shortName,
   struct,
   text,
 } from "./field-codecs.ts";
 import { HANDSHAKE_BYTES_MAX } from "./limits.ts";
 import { errorCode } from "./message-part-codecs.ts";
-import { partOf } from "./schema.ts";
+import { comparisonOf, partOf } from "./schema.ts";
 
 /** The oldest and newest protocol version that this release supports. Peers use the newest common one. */
 export const PROTOCOL_MIN = 1;
@@ -123,6 +125,9 @@ const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
   ["0.6", [DATA_VERSIONS, FOLLOW_RULES]],
   ["0.7", [VERSION_QUERIES, OWNER_HANDOVER, WRITE_HISTORIES]],
 ]);
+
+/** The list in a hello is full, so these capabilities follow in a field that releases up to 0.8.0 ignore. */
+const APPENDED: readonly string[] = [FINGERPRINTS];
 
 /**
  * The optional features (capabilities) that this release supports. A connection uses those that both ends
@@ -158,6 +163,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   EVENTS,
   PATCHES,
   ...[...BUNDLES.values()].flat(),
+  ...APPENDED,
 ]);
 
 /** The kinds that a receiver understands only with the capability, apart from client requests. */
@@ -197,6 +203,7 @@ const CAPABILITY_BY_KIND = new Map<string, string | undefined>([
 export function capabilityFor(message: Message): string | undefined {
   if (partOf(message.kind === "forward" ? message.request : message) !== undefined) return PATCHES;
   if (message.kind === "promised" && message.history !== undefined) return WRITE_HISTORIES;
+  if (comparisonOf(message) !== undefined) return FINGERPRINTS;
   if (message.kind !== "forward") return CAPABILITY_BY_KIND.get(message.kind);
   if (message.request.kind !== "write") return CAPABILITY_BY_KIND.get(message.request.kind);
   if (wantsExpiry(message.request.change)) return COUNTER_EXPIRY;
@@ -294,8 +301,12 @@ const capabilities: Field<readonly string[]> = {
   parse: (raw) => capabilityNames.parse(raw).flatMap((name) => BUNDLES.get(name) ?? name),
 };
 
-/** Returns the names under which these capabilities are sent. */
-export function bundleCapabilities(names: readonly string[]): readonly string[] {
+/** Returns the names that a hello lists for these capabilities, in the field that all releases read. */
+export function listedCapabilities(names: readonly string[]): readonly string[] {
+  return bundleCapabilities(names).filter((name) => !APPENDED.includes(name));
+}
+
+function bundleCapabilities(names: readonly string[]): readonly string[] {
   const complete = [...BUNDLES].filter(([, bundled]) => bundled.every((name) => names.includes(name)));
   if (complete.length === 0) return names;
   return [
@@ -361,7 +372,7 @@ const MESSAGES = {
   hello: struct<Omit<Hello, "type" | "user">>({
     protocolMin: version,
     protocolMax: version,
-    capabilities,
+    capabilities: { ...capabilities, pack: (names) => capabilityNames.pack(listedCapabilities(names)) },
     isSecured: bool,
     nonce,
     identity: releasedIdentity,
@@ -386,7 +397,10 @@ export function encodeHandshake(message: HandshakeMessage): Uint8Array {
 }
 
 /** The first release ignores additional fields only at the end of a hello, not within its identity. */
-function optionalFieldsOf({ user = "", identity: own }: Hello): unknown[] {
+function optionalFieldsOf({ user = "", identity: own, capabilities: names }: Hello): unknown[] {
+  const appended = names.filter((name) => APPENDED.includes(name));
+  if (appended.length > 0)
+    return [user, optional(standing).pack(own.standing), capabilityNames.pack(appended)];
   if (own.standing !== undefined) return [user, standing.pack(own.standing)];
   return user === "" ? [] : [user];
 }
@@ -405,10 +419,12 @@ export function decodeHandshake(frame: Uint8Array): HandshakeMessage | undefined
   if (values === undefined || user === undefined) return undefined;
   const message = { type, ...values, ...(user === "" ? {} : { user }) } as HandshakeMessage;
   if (message.type !== "hello") return message;
-  const appended = parsed(standing, fields[HELLO_FIELDS + 1]);
-  return appended === undefined
-    ? message
-    : { ...message, identity: { ...message.identity, standing: appended } };
+  const theirs = parsed(standing, fields[HELLO_FIELDS + 1]);
+  return {
+    ...message,
+    capabilities: [...message.capabilities, ...(parsed(capabilityNames, fields[HELLO_FIELDS + 2]) ?? [])],
+    identity: theirs === undefined ? message.identity : { ...message.identity, standing: theirs },
+  };
 }
 
 export function encodeWelcome(whole: Welcome): Uint8Array {

@@ -22,6 +22,7 @@ import {
   FINGERPRINTS_MAX,
   FOLLOWED_MAX,
   LACKING_MAX,
+  LISTED_ENTRIES_MAX,
   LISTENED_MAX,
   MEMBERS_MAX,
   PULL_ENTRIES_MAX,
@@ -34,10 +35,12 @@ import {
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Listeners } from "../core/messages/redis-server.ts";
+import type { Differences, Listing } from "../core/messages/replicas.ts";
 import { QUERIED_KEYS_MAX } from "../core/messages/replicas.ts";
 import type { ClientReply, InvalidatedNames } from "../core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../core/messages/requests.ts";
 import type { FeedItem, FeedPlan, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
+import { FINGERPRINT_BYTES } from "../core/store/fingerprints.ts";
 import {
   address,
   bool,
@@ -143,7 +146,14 @@ function schema<K extends Message["kind"]>(
   fields: Fields<
     Omit<
       MessageOf<K>,
-      "kind" | "select" | "patch" | "invalidated" | "history" | (K extends "written" ? "expiresAt" : never)
+      | "kind"
+      | "select"
+      | "patch"
+      | "invalidated"
+      | "history"
+      | "listing"
+      | "differences"
+      | (K extends "written" ? "expiresAt" : never)
     >
   >,
   isConsistent: (message: MessageOf<K>) => boolean = () => true,
@@ -160,6 +170,31 @@ function schema<K extends Message["kind"]>(
 
 function isPackedList({ length }: Uint8Array, itemBytes: number): boolean {
   return length % itemBytes === 0 && length <= PACKED_ITEMS_MAX * itemBytes;
+}
+
+/** The codec of at most {@link LISTED_ENTRIES_MAX} packed items of this size. */
+function listedItems(itemBytes: number): Field<Uint8Array> {
+  return {
+    ...bytes,
+    parse(raw) {
+      const items = bytes.parse(raw);
+      check(items.length % itemBytes === 0 && items.length <= LISTED_ENTRIES_MAX * itemBytes, "whole items");
+      return items;
+    },
+  };
+}
+
+function fingerprintLists(): Field<Listing["fingerprints"]> {
+  const lists = list(optional(listedItems(FINGERPRINT_BYTES)), SLOTS_MAX);
+  return {
+    ...lists,
+    parse(raw) {
+      const all = lists.parse(raw);
+      const size = all.reduce((sum, each) => sum + (each?.length ?? 0), 0);
+      check(size <= LISTED_ENTRIES_MAX * FINGERPRINT_BYTES, `at most ${LISTED_ENTRIES_MAX} fingerprints`);
+      return all;
+    },
+  };
 }
 
 function hasDigestPerSlot({ digests, slots }: Pick<MessageOf<"pull">, "digests" | "slots">): boolean {
@@ -182,6 +217,8 @@ const names = { tags: list(uint32, RULES_MAX), prefixes: list(keyPart, RULES_MAX
 const invalidatedNames = struct<InvalidatedNames>(names);
 const invalidation = { id, ...names };
 const pulledSlots = { slots: slotList, digests: list(digest, SLOTS_MAX), after: keyPart };
+const listing = struct<Listing>({ fingerprints: fingerprintLists(), until: keyPart });
+const differences = struct<Differences>({ unlisted: slotList, unmatched: listedItems(PACKED_KEY_BYTES) });
 const read = { id, ringId, key, ...operation, begunAt: millis };
 const readReply = {
   id,
@@ -519,6 +556,9 @@ const EXTENDED: Readonly<Record<string, Schema<Message>>> = {
   written: extended(REPLIES.written, 108, ["expiresAt", millis]),
   followed: extended(REPLIES.followed, 109, ["invalidated", invalidatedNames]),
   promised: extended(PEER.promised, 103, ["history", writeHistory]),
+  pull: extended(PEER.pull, 87, ["listing", listing]),
+  pullLoaded: extended(PEER.pullLoaded, 88, ["listing", listing]),
+  pulled: extended(PEER.pulled, 89, ["differences", differences]),
 };
 const BY_CODE: (Schema<Message> | undefined)[] = [];
 for (const each of [...Object.values(BY_KIND), ...Object.values(EXTENDED)]) BY_CODE[each.code] = each;
@@ -539,11 +579,17 @@ export function partOf(message: Message): Uint8Array | undefined {
     : undefined;
 }
 
+/** What a pull or its reply carries in order to compare slots entry by entry, if anything. */
+export function comparisonOf(message: Message): Listing | Differences | undefined {
+  if (message.kind === "pulled") return message.differences;
+  return message.kind === "pull" || message.kind === "pullLoaded" ? message.listing : undefined;
+}
+
 /** The value of the field that {@link EXTENDED} adds to the message, if it has one. */
 function extensionOf(message: Message): unknown {
   if (message.kind === "written") return message.expiresAt;
   if (message.kind === "promised") return message.history;
-  return message.kind === "followed" ? message.invalidated : partOf(message);
+  return message.kind === "followed" ? message.invalidated : (partOf(message) ?? comparisonOf(message));
 }
 
 /** The wire number of a message kind: 1 to 127. */
@@ -639,8 +685,8 @@ function weighMessage(message: Message, cost: FrameCost): void {
       if (message.entry.value !== undefined) bytes.weigh?.(message.entry.value, cost);
       return;
     default: {
-      if (message.kind === "followed" && message.invalidated !== undefined)
-        invalidatedNames.weigh?.(message.invalidated, cost);
+      const extension = message.kind === "followed" ? message.invalidated : comparisonOf(message);
+      if (extension !== undefined) EXTENDED[message.kind]?.fields.at(-1)?.[1].weigh?.(extension, cost);
       const values = message as unknown as Readonly<Record<string, unknown>>;
       for (const [name, field] of BY_KIND[message.kind]!.varying) field.weigh?.(values[name], cost);
     }

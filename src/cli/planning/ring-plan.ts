@@ -3,7 +3,7 @@
 
 import type { Hashes } from "../../base/hashing/hash.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
-import type { CopyPace } from "../../core/repair/slot-copy-job.ts";
+import type { CopyPace } from "../../core/repair/copy-counts.ts";
 import { type LayoutChange, type LayoutMember, layoutOf, plannedRingOf } from "../../core/ring/layout.ts";
 import { Ring, type RingMember, ringParameters } from "../../core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare, ringDiff } from "../../core/ring/ring-diff.ts";

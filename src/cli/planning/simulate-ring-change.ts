@@ -2,7 +2,7 @@
 // --simulate` and by `--dry-run` of `ringhold cluster add`, `ringhold cluster remove` and `ringhold member`.
 
 import type { MemberId } from "../../base/ids.ts";
-import type { CopyPace } from "../../core/repair/slot-copy-job.ts";
+import type { CopyPace } from "../../core/repair/copy-counts.ts";
 import { isMachineZone, machineZoneOf } from "../../core/ring/fault-domains.ts";
 import type { LayoutMember } from "../../core/ring/layout.ts";
 import { weighZones } from "../../core/shared/zone-placement-rule.ts";
@@ -53,7 +53,7 @@ export async function simulate(view: ClusterView, change: SimulatedChange): Prom
     throw new UsageError(`${change.name} is the only node in the ring: no other node could take its slots`);
   const [{ planChange }, { noCopies }, { loadHashes }] = await Promise.all([
     import("./ring-plan.ts"),
-    import("../../core/repair/slot-copy-job.ts"),
+    import("../../core/repair/copy-counts.ts"),
     import("../../io/hashes.ts"),
   ]);
   return planChange(

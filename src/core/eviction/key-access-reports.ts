@@ -18,8 +18,6 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { PURGES } from "../messages/capabilities.ts";
 import type { KeyUse } from "../messages/eviction-notices.ts";
-import type { Pull, PullReply } from "../messages/replicas.ts";
-import { positionOf } from "../store/slot-walk.ts";
 import type { Store } from "../store/store.ts";
 import type { OtherSlotHolders } from "./other-slot-holders.ts";
 import { forEachKey, PackedKeys } from "./packed-keys.ts";
@@ -65,18 +63,7 @@ export class KeyAccessReports {
   }
 
   /** Sends the read counts of a reply's entries to the new replica, so that it does not evict hot keys. */
-  sendCounts(member: MemberId, pull: Pick<Pull, "slots" | "after">, reply: PullReply): void {
-    const { store } = this.#parts;
-    const keys = new PackedKeys();
-    for (let index = 0; index <= reply.slotsDone; index++) {
-      const isCut = index === reply.slotsDone;
-      if (isCut ? reply.after === "" : reply.isSame[index] || !reply.entitled[index]) continue;
-      const slot = pull.slots[index]!; // the reply covers it
-      const cursor = index === 0 ? pull.after : "";
-      const after = isCut || cursor !== "" ? positionOf(store, cursor) : undefined;
-      const last = isCut ? positionOf(store, reply.after) : undefined;
-      for (const hash of store.usedHashes(slot, after, last)) keys.add(slot, hash);
-    }
+  sendCounts(member: MemberId, keys: PackedKeys): void {
     this.#send("used", member, keys);
   }
 

@@ -28,9 +28,14 @@ export class PackedKeys {
     this.#length += PACKED_KEY_BYTES;
   }
 
+  /** The whole list; valid until the next change. */
+  get bytes(): Uint8Array {
+    return new Uint8Array(this.#view.buffer, 0, this.#length);
+  }
+
   /** Empties the list. Returns its bytes, cut into pieces that fit into a message. */
   take(): Uint8Array[] {
-    const bytes = new Uint8Array(this.#view.buffer, 0, this.#length);
+    const { bytes } = this;
     const pieceBytes = PACKED_ITEMS_MAX * PACKED_KEY_BYTES;
     const pieces: Uint8Array[] = [];
     for (let at = 0; at < bytes.length; at += pieceBytes) pieces.push(bytes.slice(at, at + pieceBytes));

@@ -12,6 +12,7 @@
 // Snapshot copies and older releases keep no log of evictions, so they cannot be asked. A value is then
 // discarded if a source lacks it and has evicted a version at least as high.
 
+import { crc16 } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -22,6 +23,7 @@ import type { Entry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import { entryHash } from "../store/digest.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
+import { walkHashes } from "../store/slot-walk.ts";
 import type { Store } from "../store/store.ts";
 import type { SlotWalkQueue } from "./slot-walk-queue.ts";
 
@@ -43,6 +45,7 @@ export interface StaleValueCheckParts {
 
 /** A replica from which a hash slot was copied. `floor` is the highest version that it evicted there. */
 export interface SourceState {
+  readonly slot: Slot;
   readonly member: MemberId;
   readonly floor: number;
   /** When this node first asked the source replica for its copy of the slot. */
@@ -75,6 +78,8 @@ export class StaleValueCheck {
   readonly #onResolved: OnResolved;
   readonly #walks: SlotWalkQueue;
   readonly #sources = new Map<Slot, SourceState[]>();
+  /** Per slot: the key hashes of the versions that some source lacks and may have evicted. */
+  readonly #suspects = new Map<Slot, Set<number>>();
   readonly #queued: Query[] = [];
   readonly #inFlight = new Map<number, Query & { readonly sentMs: number }>();
   readonly #open = new Map<Slot, { queries: number; isSettled: boolean }>();
@@ -91,7 +96,8 @@ export class StaleValueCheck {
   }
 
   /** Records that a replica has sent its whole copy of the slot. */
-  sourceCopied(slot: Slot, source: SourceState): void {
+  sourceCopied(source: SourceState): void {
+    const { slot } = source;
     const sources = this.#sources.get(slot);
     if (sources === undefined) this.#sources.set(slot, [source]);
     else sources.push(source);
@@ -101,6 +107,9 @@ export class StaleValueCheck {
   lacks(source: SourceState, entry: KeyVersion): void {
     source.lacked ??= new Set();
     source.lacked.add(this.#idOf(entry));
+    if (entry.version > source.floor) return;
+    const suspects = this.#suspects.get(source.slot) ?? new Set();
+    this.#suspects.set(source.slot, suspects.add(this.#parts.store.hashOf(entry.key)));
   }
 
   /** Records that a newly received version is missing on the replicas that have already sent the slot. */
@@ -111,17 +120,20 @@ export class StaleValueCheck {
   /** Checks a copied slot for stale values. `hasLogs`: whether the other replicas keep eviction logs. */
   resolve(slot: Slot, hasLogs: boolean, now: Now): void {
     const sources = this.#sources.get(slot);
+    const suspects = this.#suspects.get(slot);
     this.#sources.delete(slot);
-    if (sources?.some(mayHavePurged) === true)
-      this.#check({ slot, sources, canAsk: hasLogs && this.#parts.view.allSupport(PURGES) }, now);
+    this.#suspects.delete(slot);
+    if (sources !== undefined && suspects !== undefined)
+      this.#check({ slot, sources, canAsk: hasLogs && this.#parts.view.allSupport(PURGES) }, suspects, now);
     else this.#onResolved(slot, true, now);
   }
 
-  #check(check: SlotCheck, now: Now): void {
+  #check(check: SlotCheck, suspects: ReadonlySet<number>, now: Now): void {
     // The walk counts as a query, so that the slot stays open until it ends.
     this.#open.set(check.slot, { queries: 1, isSettled: true });
     const visit = (head: KeyVersion, at: Now): void => this.#discardOrQuery(head, check, at);
-    this.#walks.start(check.slot, { visit, end: (at) => this.#queryEnded(check.slot, at) }, now);
+    const walk = walkHashes(this.#parts.store, check.slot, suspects);
+    this.#walks.run(walk, { visit, end: (at) => this.#queryEnded(check.slot, at) }, now);
   }
 
   /** Discards the value if it is certainly stale. Asks the other replicas if it may be. */
@@ -228,11 +240,8 @@ export class StaleValueCheck {
     this.#onResolved(slot, open.isSettled, now);
   }
 
-  #idOf(entry: KeyVersion): number {
-    return entryHash(this.#parts.store.hashOf(entry.key), entry);
+  /** The checksum tells keys of one hash apart. */
+  #idOf({ key, version, origin }: KeyVersion): number {
+    return entryHash(this.#parts.store.hashOf(key), { version, origin: origin ^ crc16(key) });
   }
-}
-
-function mayHavePurged({ floor, lacked }: SourceState): boolean {
-  return floor > 0 && lacked !== undefined;
 }

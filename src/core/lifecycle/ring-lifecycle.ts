@@ -12,9 +12,9 @@ import { configuredPlace, isInRing, type RingState } from "../messages/members.t
 import { JoinTimeout, LeaveTimeout } from "../rebalance/join-leave-timeouts.ts";
 import { isReturning, ON_PROBATION, type Probation } from "../rebalance/probation.ts";
 import { canTakeOver, changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
+import type { CopyCounts } from "../repair/copy-counts.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
-import type { CopyCounts } from "../repair/slot-copy-job.ts";
 import { isMachineZone } from "../ring/fault-domains.ts";
 import type { Now } from "../state-machine.ts";
 

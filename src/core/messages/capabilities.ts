@@ -114,6 +114,9 @@ export const OWNER_HANDOVER = "owner-handover";
 /** The node sends and accepts Paxos promises with a history (`quorum/outcome-from-histories.ts`). */
 export const WRITE_HISTORIES = "write-histories";
 
+/** The node compares a slot entry by entry, and sends only what differs (`repair/slot-comparison.ts`). */
+export const FINGERPRINTS = "fingerprints";
+
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
  * choose which of them founds a cluster. Other capabilities depend only on the software release.

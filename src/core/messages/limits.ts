@@ -42,6 +42,9 @@ export const SETTLED_KEYS_MAX = 100;
 /** Maximum entries per reply when a node copies a hash slot from another. */
 export const PULL_ENTRIES_MAX = 512;
 
+/** Maximum entries whose fingerprints one pull lists. */
+export const LISTED_ENTRIES_MAX = 8_192;
+
 /** Maximum rejected request IDs in one `overloaded` message. The sender splits a longer list. */
 export const REFUSED_IDS_MAX = 4_096;
 

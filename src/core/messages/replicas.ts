@@ -279,6 +279,24 @@ export interface Pull {
   readonly digests: readonly SlotDigest[];
   /** Resumes the first slot after this key; "" starts at the beginning. */
   readonly after: string;
+  /** Asks for only the entries that differ. Needs the capability `fingerprints`. */
+  readonly listing?: Listing;
+}
+
+/** The entries that the sender of a pull holds (`repair/slot-comparison.ts`). */
+export interface Listing {
+  /** For each slot that is known to differ: its fingerprints, in hash order. May be shorter than `slots`. */
+  readonly fingerprints: readonly (Uint8Array | undefined)[];
+  /** The last slot is listed up to this key; "" for all of it. */
+  readonly until: string;
+}
+
+/** What a source has found by comparing, apart from the entries that it sends. */
+export interface Differences {
+  /** The slots among `slotsDone` that must be pulled again, with fingerprints. They are not `entitled`. */
+  readonly unlisted: readonly Slot[];
+  /** The listed keys that the source does not hold in that version (`eviction/packed-keys.ts`). */
+  readonly unmatched: Uint8Array;
 }
 
 /**
@@ -289,8 +307,8 @@ export interface PullLoaded extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullLoaded";
 }
 
-/** Requests only entries newer than the sender's snapshot. This shortens the full copy that follows. */
-export interface PullNewer extends Omit<Pull, "kind" | "isRehearsal"> {
+/** Requests the entries newer than the sender's snapshot, where some node cannot compare fingerprints. */
+export interface PullNewer extends Omit<Pull, "kind" | "isRehearsal" | "listing"> {
   readonly kind: "pullNewer";
   /** The receiver returns only entries with a higher version than this. */
   readonly since: number;
@@ -324,6 +342,8 @@ export interface PullReply {
   readonly after: string;
   /** Backpressure: the source is serving clients, so the next pull should wait a little. */
   readonly isBusy: boolean;
+  /** Only in reply to a {@link Listing}. Omitted if it would be empty. */
+  readonly differences?: Differences;
 }
 
 /**

@@ -11,6 +11,7 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { KeyAccessReports } from "../eviction/key-access-reports.ts";
+import { PackedKeys } from "../eviction/packed-keys.ts";
 import type { PurgeHistory } from "../eviction/purge-history.ts";
 import type { PurgeNotices } from "../eviction/purge-notices.ts";
 import type { PubSubChannels } from "../feeds/pub-sub-channels.ts";
@@ -387,22 +388,23 @@ export class PeerDispatcher {
     this.#parts.invalidationSync.sendUnconfirmed(from);
     this.#parts.cutoffs.forward(from, now);
     const isHurried = this.#parts.stop.isAnyHandingOver;
+    const used = new PackedKeys();
     const answer = answerPull(
       pull,
-      { store, slots, view, purges, isHurried, hasTrustedSnapshot: this.#parts.loaded.isTrusted },
+      { store, slots, view, purges, used, isHurried, hasTrustedSnapshot: this.#parts.loaded.isTrusted },
       clients.isServing(now),
     );
     // A node that pre-copies is no replica yet, and would refuse the lists.
     if (pull.kind !== "pull" || !pull.isRehearsal)
       for (const entry of answer.entries) hints.sendOperationList(from, entry, now);
     outbox.peer(from, answer);
-    uses.sendCounts(from, pull, answer);
+    uses.sendCounts(from, used);
     if (pull.kind === "pullLoaded")
       this.#parts.snapshotHandoff.merged(pull.slots.filter((_, index) => answer.entitled[index]));
     if (pull.kind !== "pull" || pull.isRehearsal || answer.status !== "ok") return;
     const first = pull.after === "" ? 0 : 1;
     const end = answer.slotsDone + (answer.after === "" ? 0 : 1);
-    const begun = pull.slots.slice(first, end).filter((slot) => slots.isCopySource(slot));
+    const begun = pull.slots.slice(first, end).filter((_, index) => answer.entitled[first + index] ?? true);
     hints.pulling(from, begun);
   }
 

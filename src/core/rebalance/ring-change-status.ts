@@ -4,7 +4,7 @@
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import { isInRing, type MemberRecord } from "../messages/members.ts";
-import type { CopyProgress } from "../repair/slot-copy-job.ts";
+import type { CopyProgress } from "../repair/copy-counts.ts";
 import type { RingPlan, RingStateChange } from "./ring-change.ts";
 
 /** The progress of a ring change, as one node sees it. The slot counts cover only that node's work. */

@@ -11,8 +11,9 @@ import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Ring } from "../ring/ring.ts";
 import { slotsWith } from "../ring/slots-with.ts";
 import type { Now } from "../state-machine.ts";
+import type { CopyParts } from "./copy-job.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
-import { type CopyParts, SlotCopyJob } from "./slot-copy-job.ts";
+import { SlotCopyJob } from "./slot-copy-job.ts";
 
 export class AntiEntropy {
   readonly #parts: CopyParts;
@@ -54,7 +55,7 @@ export class AntiEntropy {
       const earlier = view.isSettled ? ring : (this.#holders.previous ?? ring);
       this.copy = new SlotCopyJob(this.#parts, {
         ringId: ring.id,
-        isComparison: true,
+        kind: "antiEntropy",
         slots: wanted,
         candidates: (slot) => this.#holders.of(slot, ring, earlier),
         // Compare with all reachable replicas: any of them may hold a write that this node missed.
@@ -62,7 +63,6 @@ export class AntiEntropy {
         // Compare with enough replicas that, together with this node, they overlap every write quorum. Use at
         // least one, because `async` writes have no quorum.
         enough: () => Math.max(1, sourcesNeeded(Math.max(ring.copies, earlier.copies)) - 1),
-        waitsForFilling: () => true,
         done: (slot, _sources, at) => {
           slots.settle(slot, at.monoMs);
           if (!view.isSettled && !this.#isComparedWithAll(slot, ring)) this.#early.add(slot);

@@ -12,10 +12,11 @@ import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
+import type { CopyProgress } from "./copy-counts.ts";
 import { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { PreCopy } from "./pre-copy.ts";
 import { ReplicaWarmUp, type ReplicaWarmUpParts } from "./replica-warm-up.ts";
-import type { CopyProgress, SlotCopyJob } from "./slot-copy-job.ts";
+import type { SlotCopyJob } from "./slot-copy-job.ts";
 
 /**
  * How often unfinished copy jobs are checked for timeouts and retries. A check scans all their slots, so the

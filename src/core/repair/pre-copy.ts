@@ -11,8 +11,10 @@ import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
+import type { CopyProgress } from "./copy-counts.ts";
+import type { CopyParts } from "./copy-job.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
-import { type CopyParts, type CopyProgress, SlotCopyJob } from "./slot-copy-job.ts";
+import { SlotCopyJob } from "./slot-copy-job.ts";
 
 /** Runs the copy job for a planned ring, and stores the writes that arrive for its slots meanwhile. */
 export class PreCopy {
@@ -76,11 +78,10 @@ export class PreCopy {
     this.#sinceMs = now.monoMs;
     this.copy = new SlotCopyJob(this.#parts, {
       ringId: ring.id,
-      isPreCopy: true,
+      kind: "preCopy",
       slots: wanted,
       candidates: (slot) => this.#holders.of(slot, view.ring, view.ring),
       needed: (slot) => sourcesNeeded(view.ring?.preferenceList(slot).length ?? 1),
-      enough: () => 0,
     });
     return true;
   }

@@ -48,12 +48,16 @@ export interface PartialSlot {
   /** This node's newest version in the slot at the first reply. The source may omit keys written later. */
   readonly newest: number;
   readonly keys: KeyFingerprints;
+  /** The key hashes that the source has named so far, if the slot is listed. */
+  readonly unmatched: number[];
 }
 
 export interface Asked {
   readonly id: number;
   readonly slots: readonly Slot[];
   readonly sentMs: number;
+  /** Whether further slots were due, for whose fingerprints the pull had no room. */
+  readonly isCut?: boolean;
 }
 
 /** Queues and paces the pulls from one member. Bounded: each slot is queued at most once. */
@@ -69,6 +73,8 @@ export class PullQueue {
   partial: PartialSlot | undefined;
   /** Slots with a received entry that could not be stored yet. */
   readonly refused = new Set<Slot>();
+  /** The queued slots whose fingerprints the source has asked for. */
+  readonly differing = new Set<Slot>();
   /** The next pull may be sent from this instant on (monotonic ms). */
   nextMs = Number.NEGATIVE_INFINITY;
   readonly #isUrgent: (slot: Slot) => boolean;
@@ -100,6 +106,12 @@ export class PullQueue {
   queue(slot: Slot): void {
     this.status[slot] = SLOT_QUEUED;
     this.#todo.push(slot);
+  }
+
+  /** Puts slots that were just {@link taken} back at the front, to be pulled with their fingerprints. */
+  queueDiffering(slots: readonly Slot[]): void {
+    for (const slot of slots) this.differing.add(slot);
+    this.#todo.splice(this.#head + Number(this.after !== ""), 0, ...slots);
   }
 
   /** Moves a queued slot into the next pull, and ends the pause before that pull. */
@@ -174,14 +186,19 @@ export class PullQueue {
     this.#promoted.clear();
     this.asked = undefined;
     this.refused.clear();
+    this.differing.clear();
     this.#forgetPartial();
     return slots;
   }
 
   /** Sizes the next pull after a reply. Returns the pause that is due if clients are served. */
-  answered({ slots, sentMs }: Asked, { slotsDone }: Pick<PullReply, "slotsDone">, nowMs: number): number {
+  answered(
+    { slots, sentMs, isCut = false }: Asked,
+    { slotsDone }: Pick<PullReply, "slotsDone">,
+    nowMs: number,
+  ): number {
     this.asked = undefined;
-    this.#wasFull = slotsDone < slots.length;
+    this.#wasFull = isCut || slotsDone < slots.length;
     this.#slotsUseful = Math.max(this.#wasFull ? SLOTS_MIN : this.#slotsUseful, 2 * slotsDone);
     const tookMs = nowMs - sentMs;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);

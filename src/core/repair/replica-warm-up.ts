@@ -16,15 +16,17 @@
 import type { Slot } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
-import { SNAPSHOTS } from "../messages/capabilities.ts";
+import { FINGERPRINTS, SNAPSHOTS } from "../messages/capabilities.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import { canVouch } from "../replica/copy-trust-rules.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 import { PROMISE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
+import type { CopyProgress } from "./copy-counts.ts";
+import type { CopyParts } from "./copy-job.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
-import { type CopyParts, type CopyProgress, SlotCopyJob } from "./slot-copy-job.ts";
+import { SlotCopyJob } from "./slot-copy-job.ts";
 
 export interface ReplicaWarmUpParts extends CopyParts {
   /** Whether this node's clock can be trusted. Just after a start it cannot, and copying waits. */
@@ -123,31 +125,33 @@ export class ReplicaWarmUp {
   }
 
   #begin(ring: Ring, now: Now): void {
-    const { slots, outbox } = this.#parts;
+    const { slots, outbox, view, loadedVersion = 0 } = this.#parts;
     this.#slots = slots.warmingCount;
     this.#sinceMs = now.monoMs;
     this.#forgettingVersion = forgettingVersion(now.wallMs);
     this.#hasAnnouncedDiscard = false;
     this.#filledFromFew = 0;
     outbox.event({ type: "fillStarted", slots: slots.warmingCount });
-    if ((this.#parts.loadedVersion ?? 0) > 0 && this.#hasSnapshots()) this.#refresh(ring, now);
+    if (loadedVersion > 0 && this.#hasSnapshots() && !view.allSupport(FINGERPRINTS)) this.#refresh(ring, now);
     else this.#copyAll(ring, now);
   }
 
   /**
-   * First pass after loading a snapshot: pulls only the entries written since the snapshot. A full copy still
-   * follows, but it is fast, because most slots then have the same digest as on the other replicas.
+   * Releases up to 0.8.0 send a whole slot if it differs. So this first pass pulls the entries written since
+   * the snapshot. Unless the cache evicts, most digests then agree in the full copy that follows.
    */
   #refresh(ring: Ring, now: Now): void {
     const { slots, loadedVersion = 0 } = this.#parts;
     this.#isRefreshing = true;
     this.copy = new SlotCopyJob(this.#parts, {
+      kind: "warmUp",
       ringId: ring.id,
       since: loadedVersion,
       slots: slots.warming(),
       candidates: (slot) => this.#holders.ofFilling(slot, ring),
       needed: () => 1,
       enough: () => 0,
+      done: () => {},
     });
     this.copy.advance(now);
   }
@@ -166,6 +170,7 @@ export class ReplicaWarmUp {
     const urgent = warming.filter(isUrgent);
     const others = urgent.length === 0 ? warming : warming.filter((slot) => !isUrgent(slot));
     this.copy = new SlotCopyJob(this.#parts, {
+      kind: "warmUp",
       ringId: ring.id,
       isPlanned: holders.previous !== undefined && others.every((slot) => slots.isGained(slot)),
       slots: urgent.concat(others),
@@ -256,6 +261,7 @@ export class ReplicaWarmUp {
     mark("trusted snapshot merged with all members", asksAll && !isOtherRing && loaded?.isTrusted === true);
     this.#unsourcedSlots = [];
     this.copy = new SlotCopyJob(this.#parts, {
+      kind: "warmUp",
       ringId: ring.id,
       isOfLoaded: true,
       slots: unsourced,

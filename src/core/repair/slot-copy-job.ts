@@ -1,4 +1,4 @@
-// A copy job: pulls a set of slots from other members. Replica warm-up, anti-entropy and pre-copy all use it.
+// Runs a copy job (`copy-job.ts`): pulls a set of slots from other members.
 //
 // The slot is the unit of progress, of resuming and of completeness. For each slot the job knows which
 // members may hold it (the candidates) and how many of them it needs. It pulls from one after the other, best
@@ -8,29 +8,19 @@
 // A slot is done when it was copied from `needed` candidates, or when each remaining candidate has no copy or
 // is gone for good. A candidate that is unreachable or still copying may be the only one with some
 // acknowledged writes. So the job waits for it, until the slot was copied from `enough` others.
-//
-// The job also repairs its sources. If a source holds an older version than this node, or lacks an entry,
-// this node sends it the entry by hinted handoff. The source may never notice the difference by itself.
 
-import { slotOfKey } from "../../base/hashing/hash.ts";
-import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import type { HybridClock } from "../cluster/hybrid-clock.ts";
-import type { PurgeHistory } from "../eviction/purge-history.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { forEachKey } from "../eviction/packed-keys.ts";
 import { SlotWalkQueue, STEP_PAUSE_MS } from "../eviction/slot-walk-queue.ts";
-import {
-  type SourceState,
-  StaleValueCheck,
-  type StaleValueCheckParts,
-} from "../eviction/stale-value-check.ts";
+import { type SourceState, StaleValueCheck } from "../eviction/stale-value-check.ts";
+import { FINGERPRINTS } from "../messages/capabilities.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
-import type { Entry } from "../messages/values.ts";
-import type { PaxosPromises } from "../replica/paxos-promises.ts";
-import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import { slotsWith } from "../ring/slots-with.ts";
 import type { Now } from "../state-machine.ts";
-import { isKept } from "../store/entry.ts";
-import type { EntryHead, MergeResult } from "../store/store.ts";
+import { SlotWalk, type Walk, walkHashes } from "../store/slot-walk.ts";
+import type { EntryHead } from "../store/store.ts";
+import { type CopyJob, type CopyParts, type ResolvedCopyJob, resolveCopyJob } from "./copy-job.ts";
 import { KeyFingerprints } from "./key-fingerprints.ts";
 import {
   type Asked,
@@ -42,6 +32,8 @@ import {
   SLOT_NO_AUTHORITY,
   SLOT_UNKNOWN,
 } from "./pull-queue.ts";
+import { PulledEntries } from "./pulled-entries.ts";
+import { listSlots } from "./slot-comparison.ts";
 
 const PULL_TIMEOUT_MS = 2_000;
 /** Pause before the next pull from a source that failed to answer. */
@@ -50,125 +42,32 @@ const SOURCE_REST_MS = 100;
 const ASK_AGAIN_MS = 1_000;
 /** The retry interval for a slot that could not be copied yet, if a client request is waiting for it. */
 const ASK_AGAIN_DEMANDED_MS = 50;
-/** Above this many entries, sizing a new slot's index at once is cheaper than letting it grow. */
-const PRESIZED_ENTRIES_MIN = 4;
 /** How many slots one step queues at their sources. All at once would stall clients for tens of ms. */
 const ASSIGNED_SLOTS_MAX = 512;
 
-export interface CopyParts extends StaleValueCheckParts {
-  readonly clock: HybridClock;
-  readonly purges: PurgeHistory;
-  /** Whether this node is currently serving client requests. */
-  isServing(now: Now): boolean;
-  /** Called when a member turns out to lack the key's version that this node holds. */
-  lags(member: MemberId, key: string, slot: Slot, now: Now): void;
-  /** Called when a member may hold stale values of the slot. The member is asked to run anti-entropy. */
-  mayBeStale(member: MemberId, slot: Slot, now: Now): void;
-  /** Whether the entry comes from a failed write attempt whose retry succeeded with another version. */
-  isDead(entry: Entry): boolean;
-  /** Called for each copied entry that was stored, or that this node already held. */
-  copied(entry: Entry, slot: Slot, now: Now): void;
-  readonly promises: PaxosPromises;
-  readonly transactions: Pick<PreparedValues, "blocks">;
-  /** Totals of the data received by all copy jobs of this node. */
-  readonly received: CopyCounts;
-}
-
-/** The entries that this process has copied from other members, and the bytes of their keys and values. */
-export interface CopyCounts {
-  entriesTotal: number;
-  bytesTotal: number;
-  /** The finished copy job with the most entries, as a measure of copy speed. Initially all zeros. */
-  largest: CopyPace;
-}
-
-export interface CopyPace {
-  readonly entries: number;
-  readonly bytes: number;
-  readonly ms: number;
-}
-
-/** How far this node is with copying its new slots, before or after a ring change. Times are monotonic. */
-export interface CopyProgress {
-  readonly slotsDone: number;
-  readonly slotsReceived: number;
-  readonly slotsTotal: number;
-  readonly sinceMs: number;
-}
-
-export function noCopies(): CopyCounts {
-  return { entriesTotal: 0, bytesTotal: 0, largest: { entries: 0, bytes: 0, ms: 0 } };
-}
-
-/** Specifies a copy job: which slots to copy, from which members, and when a slot is complete. */
-export interface CopyJob {
-  readonly ringId: RingId;
-  /** Whether the job copies slots in advance, for a planned ring that is not in use yet. */
-  readonly isPreCopy?: boolean;
-  /** Whether to copy the data that members loaded from snapshots, even from members that are not in sync. */
-  readonly isOfLoaded?: boolean;
-  /** Copies only entries above this version. If set, the peer's removals are not copied. @default 0 */
-  readonly since?: number;
-  /** Whether this is anti-entropy: this node already holds the slots and compares them with its peers. */
-  readonly isComparison?: boolean;
-  /** Whether the job follows a ring change, so that a repeated request moves its slot ahead. */
-  readonly isPlanned?: boolean;
-  readonly slots: readonly Slot[];
-  /** Members that may hold the slot, best first, without this node. */
-  candidates(slot: Slot): readonly MemberId[];
-  /** Whether a copy from this member counts towards the `needed` number of copies. Default: always. */
-  isRequired?(slot: Slot, member: MemberId): boolean;
-  /** From how many members the slot must be copied to be complete; at least 1. */
-  needed(slot: Slot): number;
-  /**
-   * Once the slot has been copied from this many members, the job stops waiting for unavailable ones. Even
-   * with 0, the job waits for at least one reply.
-   */
-  enough(slot: Slot): number;
-  /** Whether to wait for members still copying the slot. If they wait for this node too, both deadlock. */
-  waitsForFilling?(slot: Slot): boolean;
-  /** Whether to wait for unreachable members that have left the ring, as if they were still members. */
-  waitsForLeft?(): boolean;
-  /** Whether client requests are waiting for the slot. Such a slot is copied without throttling. */
-  isUrgent?(slot: Slot): boolean;
-  /**
-   * Called for each finished slot. `copied` is the number of members it was copied from. `sources` also
-   * counts the members that had nothing to send because they are still copying the slot themselves.
-   */
-  done?(slot: Slot, sources: number, now: Now, copied: number): void;
-}
-
-const JOB_DEFAULTS = Object.freeze({
-  isPreCopy: false,
-  isOfLoaded: false,
-  since: 0,
-  isComparison: false,
-  isPlanned: false,
-  isRequired: () => true,
-  waitsForFilling: () => false,
-  waitsForLeft: () => false,
-  isUrgent: () => false,
-  done: () => {},
-});
-
-interface PulledSlot {
-  readonly slot: Slot;
-  readonly askedMs: number;
-}
-
 /** A slot that a source has sent completely. */
 interface SentSlot {
-  readonly slot: Slot;
+  /** Lists the local entries that the source lacks unless it has sent their keys. */
+  readonly walk: Walk;
   readonly state: SourceState;
   /** The keys of the last reply, and what came before it. */
   readonly keys: ReadonlySet<string>;
   readonly partial: PartialSlot | undefined;
 }
 
+interface Answer {
+  readonly reply: PullReply;
+  /** For each completed slot: whether this node may hold keys that the source did not send. */
+  readonly differs: readonly boolean[];
+  /** For each listed slot: the key hashes that the source has named. */
+  readonly unmatched: ReadonlyMap<Slot, number[]>;
+}
+
 /** Runs one {@link CopyJob}. Its state is bounded by the number of members times slots. */
 export class SlotCopyJob {
   readonly #parts: CopyParts;
-  readonly #job: Required<CopyJob>;
+  readonly #job: ResolvedCopyJob;
+  readonly #entries: PulledEntries;
   readonly #unmatched: StaleValueCheck;
   readonly #walks: SlotWalkQueue;
   readonly #sources = new Map<MemberId, PullQueue>();
@@ -201,13 +100,17 @@ export class SlotCopyJob {
   #remaining: number;
   /** How many slots have been copied from at least one member. */
   #slotsReceived = 0;
-  #entriesReceived = 0;
-  #bytesReceived = 0;
 
   constructor(parts: CopyParts, job: CopyJob) {
     this.#parts = parts;
-    this.#job = { ...JOB_DEFAULTS, ...job };
-    this.#walks = new SlotWalkQueue(parts.store);
+    this.#job = resolveCopyJob(job);
+    this.#entries = new PulledEntries(parts, this.#job, {
+      copiedFrom: (slot) =>
+        this.#sourcesOf(job.candidates(slot)).filter(({ status }) => status[slot] === SLOT_COPIED),
+      hasCopied: (slot, member) => this.hasCopied(slot, member),
+      added: (slot, entry) => this.#unmatched.added(slot, entry),
+    });
+    this.#walks = new SlotWalkQueue();
     this.#unmatched = new StaleValueCheck(parts, this.#walks, this.#resolved.bind(this));
     this.#unassigned = job.slots.toReversed();
     this.#remaining = job.slots.length;
@@ -237,7 +140,7 @@ export class SlotCopyJob {
   }
 
   get entriesReceived(): number {
-    return this.#entriesReceived;
+    return this.#entries.entryCount;
   }
 
   /** The monotonic time at which {@link pump} has work. */
@@ -383,7 +286,7 @@ export class SlotCopyJob {
 
   #finish(slot: Slot, now: Now): void {
     this.#idle.delete(slot);
-    this.#unmatched.resolve(slot, !this.#job.isOfLoaded && !this.#job.isPreCopy, now);
+    this.#unmatched.resolve(slot, !this.#job.isOfLoaded && this.#job.kind !== "preCopy", now);
   }
 
   #resolved(slot: Slot, isSettled: boolean, now: Now): void {
@@ -405,18 +308,29 @@ export class SlotCopyJob {
   }
 
   #ask(source: PullQueue, now: Now): void {
-    const { store, outbox, nextId } = this.#parts;
-    const { ringId, isPreCopy, isOfLoaded, since } = this.#job;
-    const slots = source.next();
+    const { store, view, outbox, nextId } = this.#parts;
+    const { ringId, kind, isOfLoaded, since } = this.#job;
+    const { after, differing } = source;
+    const due = source.next();
+    const compares = since === 0 && view.can(source.member, FINGERPRINTS);
+    // The source has restarted with an older release, and sends whole slots.
+    if (!compares && differing.size > 0) {
+      this.#requeue(source, now);
+      return;
+    }
+    const listed = compares
+      ? listSlots(store, { slots: due, differing, after, wallMs: now.wallMs })
+      : undefined;
+    const slots = listed?.slots ?? due;
     const id = nextId();
     // See `store/invalidation-table.ts`, point 4. A source of 0.5.0 or older then sends the whole slot.
     const isStrict = store.invalidations.retiredVersion > 0;
     const digests = slots.map((slot) => (isStrict ? store.strictDigest(slot) : store.digest(slot)));
-    const question = { id, ringId, slots, digests, after: source.after };
-    let pull: Pull | PullLoaded | PullNewer = { kind: "pull", ...question, isRehearsal: isPreCopy };
+    const question = { id, ringId, slots, digests, after, ...listed };
+    let pull: Pull | PullLoaded | PullNewer = { kind: "pull", ...question, isRehearsal: kind === "preCopy" };
     if (isOfLoaded) pull = { kind: "pullLoaded", ...question };
     else if (since > 0) pull = { kind: "pullNewer", ...question, since };
-    source.asked = { id, slots, sentMs: now.monoMs };
+    source.asked = { id, slots, sentMs: now.monoMs, isCut: slots.length < due.length };
     outbox.peer(source.member, pull);
   }
 
@@ -438,15 +352,18 @@ export class SlotCopyJob {
     const pauseMs = source.answered(asked, reply, now.monoMs);
     const isUrgent = isHurried || source.isAwaited || this.#job.isUrgent(asked.slots[0]!);
     const yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
-    const throttled = this.#job.isPreCopy ? PULLS_MAX.preCopy : PULLS_MAX.serving;
+    const throttled = this.#job.kind === "preCopy" ? PULLS_MAX.preCopy : PULLS_MAX.serving;
     this.#pullsMax = yields ? throttled : PULLS_MAX.unthrottled;
     source.nextMs = now.monoMs + (yields ? pauseMs : 0);
-    if (yields && this.#job.isPreCopy) this.#pausedUntilMs = source.nextMs;
+    if (yields && this.#job.kind === "preCopy") this.#pausedUntilMs = source.nextMs;
     // Ask before the merge, while a new slot is still empty.
     const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
-    this.#merge(source, reply.entries, asked.sentMs, now);
-    this.#slotsDone(source, asked, { reply, differs }, now);
-    if (reply.after !== "") this.#notePartial(source, asked, reply);
+    const answer = { reply, differs, unmatched: unmatchedBySlot(reply, asked, source.partial) };
+    this.#entries.merge(source, reply.entries, asked.sentMs, now);
+    const unlisted = this.#slotsDone(source, asked, answer, now);
+    if (reply.after !== "") this.#notePartial(source, asked, answer);
+    source.queueDiffering(unlisted);
+    for (const slot of unlisted) if (this.#demanded.has(slot)) source.promote(slot);
     this.pump(now);
     return true;
   }
@@ -455,12 +372,17 @@ export class SlotCopyJob {
     return this.#parts.store.digest(slot).count > 0;
   }
 
-  #notePartial(source: PullQueue, { slots, sentMs }: Asked, reply: PullReply): void {
+  #notePartial(source: PullQueue, { slots, sentMs }: Asked, { reply, unmatched }: Answer): void {
     const { store } = this.#parts;
     const slot = slots[reply.slotsDone];
     if (slot === undefined) return;
     source.after = reply.after;
-    source.partial ??= { askedMs: sentMs, newest: store.newest(slot), keys: new KeyFingerprints(store) };
+    source.partial ??= {
+      askedMs: sentMs,
+      newest: store.newest(slot),
+      keys: new KeyFingerprints(store),
+      unmatched: unmatched.get(slot) ?? [],
+    };
     for (const { key } of reply.entries) source.partial.keys.add(key);
   }
 
@@ -468,128 +390,25 @@ export class SlotCopyJob {
   notePace(ms: number): void {
     const { received } = this.#parts;
     if (this.entriesReceived <= received.largest.entries) return;
-    received.largest = { entries: this.entriesReceived, bytes: this.#bytesReceived, ms: Math.round(ms) };
+    received.largest = { entries: this.entriesReceived, bytes: this.#entries.byteCount, ms: Math.round(ms) };
   }
 
-  #merge(source: PullQueue, entries: readonly Entry[], askedMs: number, now: Now): void {
-    const { received } = this.#parts;
-    for (let start = 0, end = 1; start < entries.length; start = end++) {
-      const slot = slotOfKey(entries[start]!.key);
-      while (end < entries.length && slotOfKey(entries[end]!.key) === slot) end++;
-      this.#mergeSlot(source, entries.slice(start, end), { slot, askedMs }, now);
-    }
-    const bytes = entries.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
-    this.#entriesReceived += entries.length;
-    this.#bytesReceived += bytes;
-    received.entriesTotal += entries.length;
-    received.bytesTotal += bytes;
-  }
-
-  #mergeSlot(source: PullQueue, entries: readonly Entry[], pulled: PulledSlot, now: Now): void {
-    const { store, clock, promises, transactions, slots, isDead } = this.#parts;
-    const { slot } = pulled;
-    const earlier = this.#sourcesOf(this.#job.candidates(slot)).filter(
-      ({ status }) => status[slot] === SLOT_COPIED,
-    );
-    if (entries.length > PRESIZED_ENTRIES_MIN && !this.#holdsAny(slot)) store.expect?.(slot, entries.length);
-    for (const entry of entries) {
-      const before = earlier.length > 0 ? store.strictDigest(slot).sum : 0;
-      const held = store.head(slot, entry.key);
-      // Accept the version even if it is far ahead of this node's clock. Other replicas hold the entry, so
-      // this replica would be incomplete without it.
-      clock.observe(entry.version, now.wallMs);
-      // The copied entry comes from a failed write attempt, and must not replace the local entry. Hand the
-      // local entry off to the source instead. The source rejects it as older, so this node starts a read
-      // repair, which gives the local entry a higher version.
-      if (held !== undefined && isDead(entry)) {
-        this.#hintSource(source, entry.key, slot, now);
-        continue;
-      }
-      // Do not store the entry while a Paxos round or an uncommitted transaction holds its key. The slot is
-      // compared again later.
-      const isBlocked = !promises.mayStore(slot, entry.key, entry) || transactions.blocks(held, entry, now);
-      const status = isBlocked ? "retry" : this.#store(source, entry, pulled, now);
-      // Copy the slot again later if the entry was blocked. Do the same if a lock or pinned entry did not fit
-      // into memory, because an in-sync replica must hold all of those.
-      if (status === "retry" || (status === "full" && !slots.isInSync(slot) && store.isUnevictable(entry))) {
-        slots.flagForRepair(slot);
-        source.refused.add(slot);
-        continue;
-      }
-      if (status === "stored") this.#parts.copied(entry, slot, now);
-      if (status === "newer" && store.head(slot, entry.key) !== undefined) {
-        this.#hintUncopied(entry.key, slot, now);
-      } else if (status === "stored" && earlier.length > 0 && store.strictDigest(slot).sum !== before) {
-        // This version is new to this node, so the members that it already copied from lack it too. Send it
-        // to them by hinted handoff.
-        this.#unmatched.added(slot, entry);
-        for (const other of earlier) this.#hintSource(other, entry.key, slot, now);
-      }
-    }
-  }
-
-  /**
-   * Stores a copied entry. The store normally rejects an absent key whose version is older than the slot's
-   * last evicted entry, because that key may have been evicted too. If this node only missed the write, the
-   * entry is stored anyway. Returns `retry` if this node cannot tell yet which case applies.
-   */
-  #store(
-    { member }: PullQueue,
-    entry: Entry,
-    { slot, askedMs }: PulledSlot,
-    now: Now,
-  ): MergeResult["status"] | "retry" {
-    const { store, slots, purges, mayBeStale } = this.#parts;
-    const { key, version, origin, value } = entry;
-    const { status } = store.merge(slot, entry, now.wallMs, { cold: true });
-    if (status !== "newer" || store.head(slot, key) !== undefined) return status;
-    if (version <= store.clearedVersion(slot)) {
-      // The source has missed a clear. It gets no hint for that if it has gained the slot since.
-      if (this.#job.isComparison) mayBeStale(member, slot, now);
-      return status;
-    }
-    const isInSync = slots.isInSync(slot);
-    if (isInSync && !isKept(entry, now.wallMs)) return status;
-    if (this.#job.isOfLoaded && version <= purges.inheritedFloor(slot)) return status;
-    const evidence = { holders: [member], askedAt: askedMs };
-    const question = { key, version, origin, isUnevictable: store.isUnevictable(entry), ...evidence };
-    const cause = isInSync ? purges.causeOf(slot, question) : purges.loggedCauseOf(slot, question);
-    if (cause === "missed")
-      return store.merge(slot, entry, now.wallMs, { cold: true, belowFloor: true }).status;
-    if (cause === "unsure" && value === undefined) purges.inherit(slot, version);
-    else if (cause === "unsure") mayBeStale(member, slot, now);
-    return cause === "retry" ? cause : status;
-  }
-
-  /**
-   * Called when a peer sent an older version of a key than this node holds. Queues a hinted handoff of the
-   * key for all replicas not compared yet. This node may lose the slot before it can compare with them.
-   */
-  #hintUncopied(key: string, slot: Slot, now: Now): void {
-    const { view, lags } = this.#parts;
-    if (this.#job.isPreCopy) return;
-    for (const member of view.ring?.preferenceList(slot) ?? []) {
-      if (member !== view.self && !this.hasCopied(slot, member)) lags(member, key, slot, now);
-    }
-  }
-
-  #hintSource({ member }: PullQueue, key: string, slot: Slot, now: Now): void {
-    const { view, lags } = this.#parts;
-    if (!this.#job.isPreCopy && view.ring?.isReplica(slot, member) === true) lags(member, key, slot, now);
-  }
-
-  /** `differs`: for each completed slot, whether this node may hold keys that the source did not send. */
+  /** Passes on the slots that the reply completes. Returns those that the source wants listed instead. */
   #slotsDone(
     source: PullQueue,
     { slots, sentMs }: Asked,
-    { reply, differs }: { readonly reply: PullReply; readonly differs: readonly boolean[] },
+    { reply, differs, unmatched }: Answer,
     now: Now,
-  ): void {
+  ): readonly Slot[] {
+    const { store } = this.#parts;
+    const unlisted = new Set(reply.differences?.unlisted);
     const first = source.partial;
     let keys: ReadonlySet<string> | undefined;
     source.taken(reply.slotsDone);
     for (let index = 0; index < reply.slotsDone; index++) {
       const slot = slots[index]!;
+      if (unlisted.has(slot)) continue;
+      const isListed = source.differing.delete(slot);
       const isRefused = source.refused.delete(slot);
       if (reply.entitled[index] !== true) {
         // If the source cannot supply the slot, `isSame` means that the source is still copying the slot.
@@ -606,6 +425,7 @@ export class SlotCopyJob {
         const partial = index === 0 ? first : undefined;
         const floor = reply.floors[index] ?? 0;
         const state = {
+          slot,
           member: source.member,
           floor,
           askedMs: partial?.askedMs ?? sentMs,
@@ -614,12 +434,16 @@ export class SlotCopyJob {
         this.#adoptSlotState(slot, state, reply.cleared[index] ?? 0);
         if (differs[index] === true) {
           keys ??= new Set(reply.entries.map(({ key }) => key));
-          this.#findUnsent(source, { slot, state, keys, partial }, now);
+          const walk = isListed
+            ? walkHashes(store, slot, unmatched.get(slot) ?? [])
+            : new SlotWalk(store, slot);
+          this.#findUnsent(source, { walk, state, keys, partial }, now);
           continue;
         }
       }
       this.#assign(slot, now);
     }
+    return slots.slice(0, reply.slotsDone).filter((slot) => unlisted.has(slot));
   }
 
   #notSupplied(source: PullQueue, slot: Slot, isFilling: boolean): void {
@@ -631,7 +455,7 @@ export class SlotCopyJob {
   /** After a slot is copied from a member, takes over that member's eviction and `clear` watermarks. */
   #adoptSlotState(slot: Slot, state: SourceState, cleared: number): void {
     const { store, slots, purges } = this.#parts;
-    this.#unmatched.sourceCopied(slot, state);
+    this.#unmatched.sourceCopied(state);
     if (state.floor === 0 && cleared === 0) return;
     if (slots.isInSync(slot)) store.raiseFloor(slot, state.floor);
     else purges.inherit(slot, state.floor);
@@ -639,15 +463,17 @@ export class SlotCopyJob {
   }
 
   /** Notes the local entries that the source lacks, and then passes the slot on to its next source. */
-  #findUnsent(source: PullQueue, { slot, state, keys, partial }: SentSlot, now: Now): void {
+  #findUnsent(source: PullQueue, { walk, state, keys, partial }: SentSlot, now: Now): void {
+    const { slot } = state;
     const newest = partial?.newest ?? this.#parts.store.newest(slot);
     const visit = (head: EntryHead, at: Now): void => {
       if (keys.has(head.key) || partial?.keys.has(head.key) === true) return;
       if (head.version <= newest) this.#unmatched.lacks(state, head);
       // Hand off to the peer each entry that it lacks, unless the peer may have evicted that entry.
-      if (this.#job.isComparison && head.version > state.floor) this.#hintSource(source, head.key, slot, at);
+      if (this.#job.kind === "antiEntropy" && head.version > state.floor)
+        this.#entries.hintSource(source, head.key, slot, at);
     };
-    this.#walks.start(slot, { visit, end: (at) => this.#assign(slot, at) }, now);
+    this.#walks.run(walk, { visit, end: (at) => this.#assign(slot, at) }, now);
   }
 
   /** Requeues the slots assigned to a member whose link went down: its pending reply is lost. */
@@ -675,7 +501,7 @@ export class SlotCopyJob {
     const { view } = this.#parts;
     // A copy ahead of a ring change does not wait for a dead member that is about to be evicted. If that
     // member returns, the ring change is planned again.
-    if (this.#job.isPreCopy && view.isCondemned(member)) return false;
+    if (this.#job.kind === "preCopy" && view.isCondemned(member)) return false;
     return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
   }
 
@@ -698,4 +524,20 @@ export class SlotCopyJob {
     }
     return source;
   }
+}
+
+/** Groups the key hashes that a reply names. Those of a `partial` slot are added to its earlier ones. */
+function unmatchedBySlot(
+  { differences }: PullReply,
+  { slots }: Asked,
+  partial: PartialSlot | undefined,
+): ReadonlyMap<Slot, number[]> {
+  const bySlot = new Map<Slot, number[]>(partial && [[slots[0]!, partial.unmatched]]);
+  if (differences === undefined) return bySlot;
+  forEachKey(differences.unmatched, (slot, hash) => {
+    const hashes = bySlot.get(slot);
+    if (hashes === undefined) bySlot.set(slot, [hash]);
+    else hashes.push(hash);
+  });
+  return bySlot;
 }

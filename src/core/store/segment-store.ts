@@ -47,6 +47,7 @@ import {
   tombstoneOf,
 } from "./entry.ts";
 import { ExpirySweeper } from "./expiry-sweeper.ts";
+import { FINGERPRINT_BYTES, Fingerprints } from "./fingerprints.ts";
 import { GhostQueue } from "./ghost-queue.ts";
 import { type InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
 import { KeyBuffer } from "./key-buffer.ts";
@@ -98,6 +99,7 @@ import {
   type PurgeResult,
   RESERVED_SHARE_MAX,
   type RemovalCause,
+  type SlotPart,
   type Store,
   type StoreListener,
   type StoreStats,
@@ -557,8 +559,8 @@ export class SegmentStore implements Store {
     return before - ledger.valuesIn(slot);
   }
 
-  *entries(slot: Slot, after?: WalkPosition): Generator<Entry, void> {
-    for (const refs of this.#refsByTable(slot, after)) {
+  *entries(slot: Slot, part?: SlotPart): Generator<Entry, void> {
+    for (const refs of this.#refsByTable(slot, part)) {
       for (let index = 0; index < refs.length; index++) {
         if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
         const ref = refs[index]!;
@@ -570,14 +572,20 @@ export class SegmentStore implements Store {
     }
   }
 
-  #refsByTable(slot: Slot, after: WalkPosition | undefined): Iterable<readonly number[]> {
-    return after === undefined ? this.#recordTable.index.refsByTable(slot) : this.#refsAfter(slot, after);
+  #refsByTable(slot: Slot, part: SlotPart | undefined): Iterable<readonly number[]> {
+    const { index } = this.#recordTable;
+    if (part === undefined) return index.refsByTable(slot);
+    if (!("onlyHash" in part)) return this.#refsAfter(slot, part);
+    const refs: number[] = [];
+    for (let ref = index.seek(slot, part.onlyHash | 0); ref !== 0; ref = index.next()) refs.push(ref);
+    return [refs.sort(this.#byKey)];
   }
 
+  readonly #byKey = (ref: number, other: number): number =>
+    this.#recordTable.keyOf(ref) < this.#recordTable.keyOf(other) ? -1 : 1;
+
   *#refsAfter(slot: Slot, after: WalkPosition): Generator<readonly number[], void> {
-    const table = this.#recordTable;
-    const byKey = (ref: number, other: number): number => (table.keyOf(ref) < table.keyOf(other) ? -1 : 1);
-    for (const refs of table.index.sortedRefsByTable(slot, after.hash, byKey)) {
+    for (const refs of this.#recordTable.index.sortedRefsByTable(slot, after.hash, this.#byKey)) {
       const first = after.key === "" ? 0 : refs.findIndex((ref) => this.#isAfter(ref, after));
       if (first !== -1) yield first === 0 ? refs : refs.slice(first);
     }
@@ -603,8 +611,31 @@ export class SegmentStore implements Store {
     return count;
   }
 
-  *heads(slot: Slot, after?: WalkPosition): Generator<EntryHead, void> {
-    for (const refs of this.#refsByTable(slot, after)) {
+  *fingerprints(slot: Slot, after: WalkPosition, wallMs: number): Generator<Fingerprints, void> {
+    for (const refs of this.#refsAfter(slot, after)) yield this.#fingerprintsOf(refs, wallMs);
+  }
+
+  #fingerprintsOf(refs: readonly number[], wallMs: number): Fingerprints {
+    const log = this.#log;
+    const fingerprints = new Fingerprints(new Uint8Array(refs.length * FINGERPRINT_BYTES));
+    for (let index = 0; index < refs.length; index++) {
+      if (index % LOOK_AHEAD === 0) log.prefetch(refs, index, LOOK_AHEAD);
+      const words = log.wordsOf(refs[index]!);
+      const at = log.wordOf(refs[index]!);
+      const dueMs = dueAt(words, at);
+      fingerprints.set(index, {
+        hash: hashAt(words, at),
+        version: versionAt(words, at),
+        origin: originAt(words, at),
+        isValue: (words[at]! & TOMBSTONE) === 0 && (dueMs === 0 || wallMs < dueMs),
+        uses: usesAt(words, at),
+      });
+    }
+    return fingerprints;
+  }
+
+  *heads(slot: Slot, part?: SlotPart): Generator<EntryHead, void> {
+    for (const refs of this.#refsByTable(slot, part)) {
       for (const ref of refs) yield this.#listedHead(ref);
     }
   }

@@ -48,3 +48,22 @@ export class SlotWalk {
     return heads;
   }
 }
+
+export type Walk = Pick<SlotWalk, "isDone" | "next">;
+
+/** Like a {@link SlotWalk}, over only the entries with these key hashes. */
+export function walkHashes(store: Store, slot: Slot, hashes: Iterable<number>): Walk {
+  const iterator = hashes[Symbol.iterator]();
+  let next = iterator.next();
+  return {
+    get isDone(): boolean {
+      return next.done === true;
+    },
+    next(): EntryHead[] {
+      const heads: EntryHead[] = [];
+      for (let left = STEP_ENTRIES_MAX; left > 0 && next.done !== true; left--, next = iterator.next())
+        for (const head of store.heads(slot, { onlyHash: next.value })) heads.push(head);
+      return heads;
+    },
+  };
+}

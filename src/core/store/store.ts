@@ -23,6 +23,7 @@ import type { OpenCollection } from "../collections/open-collection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { EntryVersion } from "./entry.ts";
+import type { Fingerprints } from "./fingerprints.ts";
 import type { InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 import type { UnevictableUsage } from "./unevictable-budget.ts";
@@ -70,6 +71,9 @@ export interface WalkPosition {
   readonly hash: number;
   readonly key: string;
 }
+
+/** Selects some of a slot's entries, in hash order: those beyond a position, or those with one key hash. */
+export type SlotPart = WalkPosition | { readonly onlyHash: number };
 
 export type DroppedTombstone = Omit<Entry, "key" | "value">;
 
@@ -298,10 +302,10 @@ export interface Store {
    */
   clear(slot: Slot, version: number): number;
   /**
-   * Iterates over the slot's values and tombstones: unordered, or those beyond `after` in hash order. The
+   * Iterates over the slot's values and tombstones: unordered, or a `part` of them in hash order. The
    * store must not change meanwhile.
    */
-  entries(slot: Slot, after?: WalkPosition): Iterable<Entry>;
+  entries(slot: Slot, part?: SlotPart): Iterable<Entry>;
   /**
    * Fast zero-copy alternative to {@link Store.entries}. Passes entries to `taker` until `taker` is full, in
    * the order of {@link Store.heads}, and returns their number. Includes invalidated entries.
@@ -318,7 +322,12 @@ export interface Store {
    * Like {@link Store.entries}, without the values and as a reader sees them: `expiresAt` is when the value
    * becomes stale, and a negative-cache entry has no `size`.
    */
-  heads(slot: Slot, after?: WalkPosition): Iterable<EntryHead>;
+  heads(slot: Slot, part?: SlotPart): Iterable<EntryHead>;
+  /**
+   * The fingerprints of the slot's entries beyond `after`, in hash order, and in batches that divide no key
+   * hash. Like the digest, they ignore invalidation rules. The store must not change meanwhile.
+   */
+  fingerprints(slot: Slot, after: WalkPosition, wallMs: number): Iterable<Fingerprints>;
   /** The keys and versions of the slot's entries that are newer than `version`. Decodes no other entry. */
   versionsAbove?(slot: Slot, version: number): Iterable<readonly [key: string, version: number]>;
   /** Like {@link Store.heads}, for the largest values in these slots (`largest-values.ts`). Bounded cost. */

@@ -259,11 +259,15 @@ export function roughBytes(message: Message): number {
     case "trackedChanges":
       return message.items.reduce((sum, { key }) => sum + rest + key.length, rest);
     case "pull":
-      return rest + 32 * message.slots.length;
+    case "pullLoaded":
+      return (message.listing?.fingerprints ?? []).reduce(
+        (sum, listed) => sum + (listed?.length ?? 0),
+        rest + 32 * message.slots.length,
+      );
     case "pulled":
       return message.entries.reduce(
         (sum, { key, value }) => sum + rest + key.length + (value?.length ?? 0),
-        rest,
+        rest + (message.differences?.unmatched.length ?? 0),
       );
     case "sync":
       return rest + 256 * message.records.length;

@@ -19,6 +19,7 @@ import { createClientWith, createCoreClient, createDirectClient } from "../world
 import type { ClientFactory, WorldOptions } from "../world/world.ts";
 import { BUDGET_MUTANTS } from "./budget-mutants.ts";
 import { COLLECTION_MUTANTS } from "./collection-mutants.ts";
+import { COMPARISON_MUTANTS } from "./comparison-mutants.ts";
 import { HEAD_MUTANTS } from "./head-mutants.ts";
 import { INVALIDATION_MUTANTS } from "./invalidation-mutants.ts";
 import { LAYOUT_MUTANTS } from "./layout-mutants.ts";
@@ -652,6 +653,7 @@ export const CONTROLS: readonly Control[] = [
   },
   ...BUDGET_MUTANTS,
   ...COLLECTION_MUTANTS,
+  ...COMPARISON_MUTANTS,
   ...HEAD_MUTANTS,
   ...LAYOUT_MUTANTS,
   ...INVALIDATION_MUTANTS,

@@ -99,6 +99,13 @@ export const RELEASE_0_6: Release = {
   messageKinds: new Set([...RELEASE_0_5.messageKinds, "pendingCutoff"]),
 };
 
+/** Commit 57ea5df6. */
+export const RELEASE_0_8: Release = {
+  name: "0.8.0",
+  capabilities: [...RELEASE_0_6.capabilities, "version-queries", "owner-handover", "write-histories"],
+  messageKinds: new Set([...RELEASE_0_6.messageKinds, "versionQuery", "versionReply"]),
+};
+
 export function supports(release: Release | undefined, capability: string): boolean {
   return release?.capabilities.includes(capability) ?? true;
 }

@@ -39,6 +39,7 @@ export type BasicStore = Omit<
   | "countRead"
   | "reportNextRead"
   | "reportNextReads"
+  | "fingerprints"
   | "usedHashes"
   | "applyPurge"
   | "discard"

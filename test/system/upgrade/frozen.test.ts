@@ -110,13 +110,14 @@ describe("The released build", () => {
       ...{ role: "node", clusterName: "c", genesisId: "g", id: "n1", generation: 5 },
       ...{ address: "10.0.0.1:7400", clientId: 0, ring: handshake.ringIdentity(3) },
     };
-    const capabilities = handshake.bundleCapabilities([...handshake.CAPABILITIES, IS_WARM]);
+    const capabilities = handshake.listedCapabilities([...handshake.CAPABILITIES, IS_WARM]);
     const protocols = { protocolMin: handshake.PROTOCOL_MIN, protocolMax: handshake.PROTOCOL_MAX };
     const nonce = new Uint8Array(32);
     const hello = { type: "hello", ...protocols, capabilities, isSecured: true, nonce, identity } as const;
     const welcome = { protocol: 1, capabilities, identity };
 
-    expect(old.decodeHandshake(handshake.encodeHandshake(hello))).toEqual(hello);
+    const whole = { ...hello, capabilities: [...handshake.CAPABILITIES, IS_WARM] };
+    expect(old.decodeHandshake(handshake.encodeHandshake(whole))).toEqual(hello);
     expect(old.decodeWelcome(handshake.encodeWelcome(welcome))).toEqual(welcome);
     const withStanding = {
       ...identity,

@@ -1,4 +1,4 @@
-// Copies one slot between two fixtures, with a single pull and its reply.
+// Copies one slot between two fixtures.
 
 import type { Slot } from "../../../src/base/ids.ts";
 import type { Pull } from "../../../src/core/messages/replicas.ts";
@@ -11,7 +11,7 @@ type Sides = Record<"own" | "source", ReturnType<typeof makeFixture>>;
 export function pullSlot(
   slot: Slot,
   { own, source }: Sides,
-  terms: { isComparison?: true } = {},
+  { kind }: { kind: "warmUp" | "antiEntropy" } = { kind: "warmUp" },
 ): SlotCopyJob {
   const copy = new SlotCopyJob(
     { ...own, isServing: () => false, lags() {}, isDead: () => false, copied() {} },
@@ -21,11 +21,16 @@ export function pullSlot(
       candidates: () => [source.view.self],
       needed: () => 1,
       enough: () => 1,
-      ...terms,
+      done() {},
+      kind,
     },
   );
   copy.advance(at(3));
-  const [pull] = own.outbox.take().flatMap((effect) => (effect.kind === "send" ? effect.message : []));
-  copy.pulled(source.view.self, answerPull(pull as Pull, source, false), at(4));
+  for (let isListingDue = true; isListingDue; ) {
+    const [pull] = own.outbox.take().flatMap((effect) => (effect.kind === "send" ? effect.message : []));
+    const reply = answerPull(pull as Pull, source, false);
+    copy.pulled(source.view.self, reply, at(4));
+    isListingDue = reply.differences?.unlisted.includes(slot) === true;
+  }
   return copy;
 }

@@ -16,7 +16,7 @@ import {
   proofInput,
 } from "../../../src/wire/handshake.ts";
 import { errorCode } from "../../../src/wire/message-part-codecs.ts";
-import { codeOf, packMessage, type Source } from "../../../src/wire/schema.ts";
+import { codeOf, costOf, packMessage, type Source } from "../../../src/wire/schema.ts";
 import { MESSAGE_ARBITRARIES } from "./arbitraries.ts";
 
 const RING = "0123456789abcdef" as RingId;
@@ -483,6 +483,28 @@ test.each([{}, { isPinned: true, terms: Uint8Array.of(1) } as const])(
     expect(decodeFrame(encodeFrame(messages), FROM_PEER)).toEqual({ ok: true, messages });
   },
 );
+
+test("a pull with fingerprints and its reply have their own wire numbers, and reject partial items", () => {
+  const asked = { id: 1, ringId: RING, slots: [7 as Slot], digests: [{ sum: 1, count: 1 }], after: "" };
+  const perSlot = { slotsDone: 0, floors: [], cleared: [], entitled: [], isSame: [] };
+  const messagesWith = (bytes: Uint8Array): Message[] => [
+    { kind: "pull", ...asked, isRehearsal: true, listing: { fingerprints: [bytes], until: "k" } },
+    { kind: "pullLoaded", ...asked, listing: { fingerprints: [undefined, bytes], until: "" } },
+    {
+      ...{ kind: "pulled", id: 1, status: "ok", entries: [ENTRY], ...perSlot, after: "k", isBusy: false },
+      differences: { unlisted: asked.slots, unmatched: bytes },
+    },
+  ];
+  const messages = messagesWith(new Uint8Array(4_800).fill(9));
+
+  expect(messages.map((message) => packMessage(message)[0])).toEqual([87, 88, 89]);
+  expect(new Set(messages.map(capabilityFor))).toEqual(new Set(["fingerprints"]));
+  expect(decodeFrame(encodeFrame(messages), FROM_PEER)).toEqual({ ok: true, messages });
+  for (const message of messages)
+    expect(costOf(message).bytes).toBeGreaterThan(encodeFrame([message]).length);
+  for (const message of [47, 480_000].flatMap((size) => messagesWith(new Uint8Array(size))))
+    expect(decodeFrame(encodeFrame([message]), FROM_PEER).ok).toBe(false);
+});
 
 test("a promise gets its own wire number and capability when it lists stored versions", () => {
   const read = {

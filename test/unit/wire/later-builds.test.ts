@@ -10,12 +10,13 @@ import type { Message } from "../../../src/core/messages/message.ts";
 import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, unpackValue } from "../../../src/wire/codec.ts";
 import { columnsOf } from "../../../src/wire/columnar-messages.ts";
 import {
-  bundleCapabilities,
   CAPABILITIES,
   decodeHandshake,
   decodeWelcome,
+  encodeHandshake,
   encodeWelcome,
   type Identity,
+  listedCapabilities,
   ringIdentity,
 } from "../../../src/wire/handshake.ts";
 import { allowedFrom, packMessage, type Source } from "../../../src/wire/schema.ts";
@@ -173,6 +174,13 @@ describe("A handshake of a later build", () => {
     });
   });
 
+  test("keeps the capabilities for which the list of its hello has no room", () => {
+    const terms = { type: "hello", protocolMin: 1, protocolMax: 1, isSecured: false, nonce } as const;
+    const hello = { ...terms, capabilities: CAPABILITIES, identity: node };
+
+    expect(decodeHandshake(encodeHandshake(hello))).toEqual(hello);
+  });
+
   test("decodes when its answer has additional fields", () => {
     const grants = { classes: ["read"], prefixes: ["a/"] } as const;
     const forUser = unpacked(encodeWelcome({ protocol: 1, capabilities, identity: node, grants }))[3];
@@ -196,7 +204,7 @@ describe("A handshake of a later build", () => {
 
 test("This build's capabilities are no more, and no longer, than the first release takes", () => {
   // IS_WARM is announced like a capability, but describes one process, so CAPABILITIES does not list it.
-  const all = bundleCapabilities([...CAPABILITIES, IS_WARM]);
+  const all = listedCapabilities([...CAPABILITIES, IS_WARM]);
 
   expect(all.length).toBeLessThanOrEqual(32);
   expect(all.filter((name) => Buffer.byteLength(name) > 32)).toEqual([]);

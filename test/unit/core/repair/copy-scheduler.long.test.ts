@@ -123,25 +123,31 @@ describe("CopyScheduler", () => {
     expect(copyScheduler.deadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test("requests only entries newer than its snapshot when the rest is unchanged", () => {
-    const { copyScheduler, slots, ring, view, store, received, node, run, now } = makeScheduler(
-      Number.NEGATIVE_INFINITY,
-      version(10),
-    );
-    const old = Array.from({ length: 50 }, (_, index) => entry({ key: `{k}${index}` }));
-    const news = entry({ key: "{k}new", version: version(20) });
-    const { wallMs } = now();
-    for (const each of old) store.merge(SLOT, each, wallMs);
-    for (const id of ["b", "c"]) for (const each of [...old, news]) node(id).store.merge(SLOT, each, wallMs);
-    lose({ slots, ring, view });
+  test.each(["", "fingerprints"])(
+    "copies only what its snapshot lacks from members that lack '%s'",
+    (lacked) => {
+      const { copyScheduler, slots, ring, view, store, received, node, run, now } = makeScheduler(
+        Number.NEGATIVE_INFINITY,
+        version(10),
+      );
+      const allSupport = (capability: string): boolean => capability !== lacked;
+      Object.assign(view, { allSupport, can: (_: MemberId, capability: string) => allSupport(capability) });
+      const old = Array.from({ length: 50 }, (_, index) => entry({ key: `{k}${index}` }));
+      const news = entry({ key: "{k}new", version: version(20) });
+      const { wallMs } = now();
+      for (const each of old) store.merge(SLOT, each, wallMs);
+      for (const id of ["b", "c"])
+        for (const each of [...old, news]) node(id).store.merge(SLOT, each, wallMs);
+      lose({ slots, ring, view });
 
-    copyScheduler.restart(undefined, now());
-    run();
+      copyScheduler.restart(undefined, now());
+      run();
 
-    expect(slots.isInSync(SLOT)).toBe(true);
-    expect(store.digest(SLOT)).toEqual(node("b").store.digest(SLOT));
-    expect(received.entriesTotal).toBe(1);
-  });
+      expect(slots.isInSync(SLOT)).toBe(true);
+      expect(store.digest(SLOT)).toEqual(node("b").store.digest(SLOT));
+      expect(received.entriesTotal).toBe(1);
+    },
+  );
 
   test("merges snapshots by newest version when no replica is in sync", () => {
     const { copyScheduler, slots, ring, view, store, node, run, now } = makeScheduler(

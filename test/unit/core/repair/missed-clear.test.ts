@@ -17,7 +17,7 @@ test.each([
   own.store.clear(SLOT, version(1));
   source.store.merge(SLOT, entry({ version: version(writtenMs) }), at(2).wallMs);
 
-  pullSlot(SLOT, { own, source }, { isComparison: true });
+  pullSlot(SLOT, { own, source }, { kind: "antiEntropy" as const });
 
   expect(own.askedToCompare).toEqual(asked);
 });

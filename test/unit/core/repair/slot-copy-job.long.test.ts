@@ -7,8 +7,9 @@ import { allSlots, type MemberId, type Slot } from "../../../../src/base/ids.ts"
 import { PULL_ENTRIES_MAX } from "../../../../src/core/messages/limits.ts";
 import type { Pull } from "../../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
+import type { CopyJob } from "../../../../src/core/repair/copy-job.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
-import { type CopyJob, SlotCopyJob } from "../../../../src/core/repair/slot-copy-job.ts";
+import { SlotCopyJob } from "../../../../src/core/repair/slot-copy-job.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
 
@@ -26,8 +27,7 @@ function makeCopy(over: Partial<CopyJob> = {}) {
   const done: [Slot, number][] = [];
   const job: CopyJob = {
     ringId: a.ring.id,
-    isPreCopy: false,
-    isComparison: false,
+    kind: "warmUp",
     slots: [SLOT],
     candidates: () => ["b", "c"] as MemberId[],
     needed: () => 2,
@@ -68,7 +68,7 @@ function makeCopy(over: Partial<CopyJob> = {}) {
   return { ...a, node: (id: string) => nodes.get(id)!, copy, done, pulls, queries, told, advance };
 }
 
-const COMPARISON = { isComparison: true, enough: () => 1 };
+const COMPARISON = { kind: "antiEntropy" as const, enough: () => 1 };
 
 function forget(node: ReturnType<typeof makeFixture>): void {
   node.slots.reset();
@@ -274,9 +274,9 @@ describe("SlotCopyJob", () => {
     source.raiseFloor(SLOT, version(2));
     store.merge(SLOT, entry({ key: "{k}forgotten", version: version(1) }), at(1).wallMs);
 
-    for (const ms of [10, 11]) advance(ms);
+    advance(10);
     expect(done).toEqual([]);
-    advance(12);
+    advance(11);
 
     expect(done).toEqual([[SLOT, 1]]);
     expect(pulls).toHaveLength(3);
@@ -332,7 +332,7 @@ describe("SlotCopyJob", () => {
     ["a planned copy", { isPlanned: true }, 16],
     ["a restore", {}, 16],
     ["copies that agree", { isSame: true }, 16],
-    ["a pre-copy with a source down", { isPreCopy: true, isDown: true }, 16],
+    ["a pre-copy with a source down", { kind: "preCopy" as const, isDown: true }, 16],
     ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
     ["an idle source", { isPlanned: true, isIdle: true }, 0],
   ])("pulled sets the pause after a reply that is 8 ms late for %s", (_, job, pauseMs) => {
@@ -381,7 +381,7 @@ describe("SlotCopyJob", () => {
     const lists = [..."bc"].map((id) => [id as MemberId]);
     const slots = [...Array(400).keys()] as Slot[];
     const { copy, node, outbox } = makeCopy({
-      isPreCopy: true,
+      kind: "preCopy" as const,
       slots,
       candidates: (slot) => lists[slot % 2]!,
     });
@@ -401,7 +401,7 @@ describe("SlotCopyJob", () => {
   test.each([
     [3, 256, { isPlanned: false }],
     [3, 256, { isPlanned: true }],
-    [1, 256, { isPreCopy: true }],
+    [1, 256, { kind: "preCopy" as const }],
   ])(
     "pulled keeps %i pulls of %i slots in flight when sources serve clients, with %j",
     (pulls, size, job) => {

@@ -1,0 +1,152 @@
+// Stores the entries that a copy job pulls, and repairs its sources. If a source holds an older version than
+// this node, or lacks an entry, this node sends it the entry by hinted handoff. The source may never notice
+// the difference by itself.
+
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
+import type { Entry } from "../messages/values.ts";
+import type { Now } from "../state-machine.ts";
+import { isKept } from "../store/entry.ts";
+import type { MergeResult } from "../store/store.ts";
+import type { CopyParts, ResolvedCopyJob } from "./copy-job.ts";
+import type { PullQueue } from "./pull-queue.ts";
+
+/** Above this many entries, sizing a new slot's index at once is cheaper than letting it grow. */
+const PRESIZED_ENTRIES_MIN = 4;
+
+/** What the job knows about a slot's other sources. */
+export interface SourceProgress {
+  copiedFrom(slot: Slot): readonly PullQueue[];
+  hasCopied(slot: Slot, member: MemberId): boolean;
+  /** Called for a version that the slot's earlier sources lack. */
+  added(slot: Slot, entry: Entry): void;
+}
+
+interface PulledSlot {
+  readonly slot: Slot;
+  readonly askedMs: number;
+}
+
+export class PulledEntries {
+  readonly #parts: CopyParts;
+  readonly #job: ResolvedCopyJob;
+  readonly #progress: SourceProgress;
+  /** The entries that the job has received, and the bytes of their keys and values. */
+  entryCount = 0;
+  byteCount = 0;
+
+  constructor(parts: CopyParts, job: ResolvedCopyJob, progress: SourceProgress) {
+    this.#parts = parts;
+    this.#job = job;
+    this.#progress = progress;
+  }
+
+  /** Stores the entries of a reply to the pull that was sent at `askedMs`. */
+  merge(source: PullQueue, entries: readonly Entry[], askedMs: number, now: Now): void {
+    const { received } = this.#parts;
+    for (let start = 0, end = 1; start < entries.length; start = end++) {
+      const slot = slotOfKey(entries[start]!.key);
+      while (end < entries.length && slotOfKey(entries[end]!.key) === slot) end++;
+      this.#mergeSlot(source, entries.slice(start, end), { slot, askedMs }, now);
+    }
+    const bytes = entries.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
+    this.entryCount += entries.length;
+    this.byteCount += bytes;
+    received.entriesTotal += entries.length;
+    received.bytesTotal += bytes;
+  }
+
+  #mergeSlot(source: PullQueue, entries: readonly Entry[], pulled: PulledSlot, now: Now): void {
+    const { store, clock, promises, transactions, slots, isDead } = this.#parts;
+    const { slot } = pulled;
+    const earlier = this.#progress.copiedFrom(slot);
+    if (entries.length > PRESIZED_ENTRIES_MIN && store.digest(slot).count === 0)
+      store.expect?.(slot, entries.length);
+    for (const entry of entries) {
+      const before = earlier.length > 0 ? store.strictDigest(slot).sum : 0;
+      const held = store.head(slot, entry.key);
+      // Accept the version even if it is far ahead of this node's clock. Other replicas hold the entry, so
+      // this replica would be incomplete without it.
+      clock.observe(entry.version, now.wallMs);
+      // The copied entry comes from a failed write attempt, and must not replace the local entry. Hand the
+      // local entry off to the source instead. The source rejects it as older, so this node starts a read
+      // repair, which gives the local entry a higher version.
+      if (held !== undefined && isDead(entry)) {
+        this.hintSource(source, entry.key, slot, now);
+        continue;
+      }
+      // Do not store the entry while a Paxos round or an uncommitted transaction holds its key. The slot is
+      // compared again later.
+      const isBlocked = !promises.mayStore(slot, entry.key, entry) || transactions.blocks(held, entry, now);
+      const status = isBlocked ? "retry" : this.#store(source, entry, pulled, now);
+      // Copy the slot again later if the entry was blocked. Do the same if a lock or pinned entry did not fit
+      // into memory, because an in-sync replica must hold all of those.
+      if (status === "retry" || (status === "full" && !slots.isInSync(slot) && store.isUnevictable(entry))) {
+        slots.flagForRepair(slot);
+        source.refused.add(slot);
+        continue;
+      }
+      if (status === "stored") this.#parts.copied(entry, slot, now);
+      if (status === "newer" && store.head(slot, entry.key) !== undefined) {
+        this.#hintUncopied(entry.key, slot, now);
+      } else if (status === "stored" && earlier.length > 0 && store.strictDigest(slot).sum !== before) {
+        // This version is new to this node, so the members that it already copied from lack it too. Send it
+        // to them by hinted handoff.
+        this.#progress.added(slot, entry);
+        for (const other of earlier) this.hintSource(other, entry.key, slot, now);
+      }
+    }
+  }
+
+  /**
+   * Stores a copied entry. The store normally rejects an absent key whose version is older than the slot's
+   * last evicted entry, because that key may have been evicted too. If this node only missed the write, the
+   * entry is stored anyway. Returns `retry` if this node cannot tell yet which case applies.
+   */
+  #store(
+    { member }: PullQueue,
+    entry: Entry,
+    { slot, askedMs }: PulledSlot,
+    now: Now,
+  ): MergeResult["status"] | "retry" {
+    const { store, slots, purges, mayBeStale } = this.#parts;
+    const { key, version, origin, value } = entry;
+    const { status } = store.merge(slot, entry, now.wallMs, { cold: true });
+    if (status !== "newer" || store.head(slot, key) !== undefined) return status;
+    if (version <= store.clearedVersion(slot)) {
+      // The source has missed a clear. It gets no hint for that if it has gained the slot since.
+      if (this.#job.kind === "antiEntropy") mayBeStale(member, slot, now);
+      return status;
+    }
+    const isInSync = slots.isInSync(slot);
+    if (isInSync && !isKept(entry, now.wallMs)) return status;
+    if (this.#job.isOfLoaded && version <= purges.inheritedFloor(slot)) return status;
+    const evidence = { holders: [member], askedAt: askedMs };
+    const question = { key, version, origin, isUnevictable: store.isUnevictable(entry), ...evidence };
+    const cause = isInSync ? purges.causeOf(slot, question) : purges.loggedCauseOf(slot, question);
+    if (cause === "missed")
+      return store.merge(slot, entry, now.wallMs, { cold: true, belowFloor: true }).status;
+    if (cause === "unsure" && value === undefined) purges.inherit(slot, version);
+    else if (cause === "unsure") mayBeStale(member, slot, now);
+    return cause === "retry" ? cause : status;
+  }
+
+  /**
+   * Called when a peer sent an older version of a key than this node holds. Queues a hinted handoff of the
+   * key for all replicas not compared yet. This node may lose the slot before it can compare with them.
+   */
+  #hintUncopied(key: string, slot: Slot, now: Now): void {
+    const { view, lags } = this.#parts;
+    if (this.#job.kind === "preCopy") return;
+    for (const member of view.ring?.preferenceList(slot) ?? []) {
+      if (member !== view.self && !this.#progress.hasCopied(slot, member)) lags(member, key, slot, now);
+    }
+  }
+
+  /** Hands the key off to a source that lacks this node's version. */
+  hintSource({ member }: PullQueue, key: string, slot: Slot, now: Now): void {
+    const { view, lags } = this.#parts;
+    if (this.#job.kind !== "preCopy" && view.ring?.isReplica(slot, member) === true)
+      lags(member, key, slot, now);
+  }
+}

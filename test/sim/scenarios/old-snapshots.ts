@@ -1,0 +1,93 @@
+// Nodes return with snapshots that are behind, and compare their slots entry by entry.
+
+import type { Prng } from "../../../src/base/hashing/prng.ts";
+import { Invalidators } from "../callers/invalidators.ts";
+import { callAll } from "../callers/load.ts";
+import { findDivergence } from "../checkers/convergence.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario } from "../runner/run-seed.ts";
+import type { Operation } from "../world/client-adapter.ts";
+import { prngFor } from "../world/randomness.ts";
+import { RELEASE_0_8 } from "../world/releases.ts";
+
+/** One slot needs several pulls, and the others share one. */
+const TAGS = ["large", "large", "large", "small", "other"];
+/** Pinned keys that are written once. They are the majority of each slot. */
+const UNCHANGED = Array.from({ length: 60 }, (_, index) => `keep-{${TAGS[index % TAGS.length]}}-r${index}`);
+const CHANGED = Array.from(
+  { length: 20 },
+  (_, index) => `{${TAGS[index % TAGS.length]}}-${index < 14 ? "r" : "t"}${index}`,
+);
+
+export const oldSnapshots: Scenario = {
+  name: "old-snapshots",
+  title:
+    "A node restarts from a snapshot that lacks writes, deletes, evictions, expiries and invalidations, at times beside 0.8.0: it copies only what has changed, and keeps nothing stale.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const tombstones = chance.chance(0.5) && { tombstoneShare: 0 };
+    const world = make({ snapshotEveryMs: 1_500, hasNearReaders: false, ...tombstones });
+    const isMixed = seed % 3 === 0;
+    world.release = isMixed ? RELEASE_0_8 : undefined;
+    world.bootCluster(chance.pick([3, 3, 4, 5])!);
+    const client = world.startClient("c1");
+    callAll(
+      world,
+      client,
+      [...UNCHANGED, ...CHANGED].map((key) => setOf(key, chance)),
+    );
+    const invalidators = new Invalidators(world);
+    invalidators.fill(30);
+    invalidators.start();
+    world.startWorkload({
+      name: "{large}w",
+      callers: 2,
+      keys: 3,
+      weights: { get: 3, set: 3, delete: 1, ttl: 1 },
+    });
+    const change = (): void => {
+      const keys = CHANGED.filter(() => chance.chance(0.3));
+      const changeOf = (key: string): Operation =>
+        chance.chance(0.4) ? { f: "delete", key, write: "quorum" } : setOf(key, chance);
+      callAll(world, client, keys.map(changeOf));
+    };
+    let resent = 0;
+    world.onSent = (message) => {
+      if (message.kind === "pulled")
+        resent += message.entries.filter(({ key }) => UNCHANGED.includes(key)).length;
+    };
+    for (let round = 0; round < 3; round++) {
+      world.run(2_500);
+      const node = chance.pick(world.running)!;
+      const old = node.disk.slice(-1);
+      change();
+      world.run(chance.pick([100, 3_000])!);
+      if (chance.chance(0.5)) world.stop(node.id);
+      else world.crash(node.id, chance.chance(0.3));
+      world.await(`${node.id} to end`, () => !node.isRunning, 30_000);
+      if (chance.chance(0.7)) node.disk.splice(0, node.disk.length, ...old);
+      change();
+      // A ring of three removes a stopped node after five seconds, which then returns by a pre-copy.
+      world.run(chance.pick([20, 1_000, 8_000])!);
+      node.release = isMixed && chance.chance(0.2) ? RELEASE_0_8 : undefined;
+      resent = 0;
+      world.restart(node.id);
+      world.awaitSettled(`${node.id} to be back`, 60_000);
+      if (!world.runUntil(() => findDivergence(world, CHANGED).length === 0, 5_000))
+        throw new Violation("convergence", findDivergence(world, CHANGED).join("\n"));
+      // The load that fills the stores can more than double a slot, which is then sent whole.
+      if (resent > 0 && !isMixed && !world.isFull)
+        throw new Violation("only changes are copied", `${resent} unchanged entries were sent`);
+    }
+    invalidators.stop();
+    invalidators.drain();
+    finish(world);
+    invalidators.checkAll();
+  },
+};
+
+function setOf(key: string, chance: Prng): Operation {
+  const ttlMs = key.includes("}-t") ? 2_000 + chance.below(8_000) : 0;
+  return { f: "set", key, value: `${key}:${chance.uint32()}`, write: "quorum", ttlMs, condition: "none" };
+}
