@@ -6,6 +6,7 @@
 // Pacing is delay-based, as in LEDBAT (RFC 6817). The fastest reply gives the round-trip time. Whatever a
 // reply took beyond that was work or queueing on the two nodes, and the pause after it is a multiple of that
 // delay. So copying yields to a busy node, but is not slowed further by distance.
+// A full reply takes some time even between idle nodes, so its delay counts only beyond a target.
 //
 // Slots whose copies agree cost a digest each, so one pull settles hundreds. Such pulls pause too: without
 // the pause they settle sooner, but double the latency of calls. One digest for a range of slots would be
@@ -23,12 +24,14 @@ const USUAL_SLOTS_MAX = 256;
 const AWAITED_SLOTS_MAX = SLOTS_MAX;
 /** The pause after a reply, as a multiple of its delay. Storing the entries uses up about half of it. */
 const PAUSE_PER_DELAY = 2;
+/** The delay of a full reply that causes no pause. A client's call waits about as long behind it. */
+const TARGET_DELAY_MS = 10;
 /** A longer pause would answer a stall rather than load. */
 const PAUSE_MS_MAX = 100;
 
 /**
- * The most pulls in flight, over all sources. A pull that a client waits for is exempt. A pre-copy is the
- * slowest, even for a dead member, because all nodes may copy and be copied from at once.
+ * The most pulls in flight, over all sources. A pull that a client waits for is exempt. A pre-copy that has
+ * to pause is the slowest, even for a dead member, because all nodes may copy and be copied from at once.
  */
 export const PULLS_MAX = Object.freeze({ preCopy: 1, serving: 3, unthrottled: Number.POSITIVE_INFINITY });
 
@@ -202,8 +205,9 @@ export class PullQueue {
     this.#slotsUseful = Math.max(this.#wasFull ? SLOTS_MIN : this.#slotsUseful, 2 * slotsDone);
     const tookMs = nowMs - sentMs;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
+    const delayMs = Math.max(0, tookMs - this.#quickestMs - (this.#wasFull ? TARGET_DELAY_MS : 0));
     // Timers round up to whole milliseconds.
-    return Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * (tookMs - this.#quickestMs)));
+    return Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * delayMs));
   }
 
   #forgetPartial(): void {

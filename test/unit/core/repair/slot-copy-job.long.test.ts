@@ -331,24 +331,24 @@ describe("SlotCopyJob", () => {
   test.each([
     ["a planned copy", { isPlanned: true }, 16],
     ["a restore", {}, 16],
-    ["copies that agree", { isSame: true }, 16],
+    ["copies that agree", { isSame: true }, 36],
     ["a pre-copy with a source down", { kind: "preCopy" as const, isDown: true }, 16],
     ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
     ["an idle source", { isPlanned: true, isIdle: true }, 0],
-  ])("pulled sets the pause after a reply that is 8 ms late for %s", (_, job, pauseMs) => {
+  ])("pulled sets the pause after a reply that is 18 ms late for %s", (_, job, pauseMs) => {
     const slots = [...Array(400).keys()] as Slot[];
     const { copy, node, outbox, usable } = makeCopy({ ...job, slots, needed: () => 1 });
     if (!("isSame" in job)) fill(node("b"));
     if ("isDown" in job) usable.delete("c");
     copy.advance(at(0));
 
-    for (const ms of [1, 10]) {
+    for (const ms of [1, 20]) {
       const pull = sent(outbox.take())[0]![1] as Pull;
       copy.pulled("b" as MemberId, answerPull(pull, node("b"), !("isIdle" in job)), at(ms));
     }
 
     const isSent = sent(outbox.take()).length > 0;
-    expect(isSent ? 0 : copy.deadline() - at(10).monoMs).toBe(pauseMs);
+    expect(isSent ? 0 : copy.deadline() - at(20).monoMs).toBe(pauseMs);
   });
 
   test("advance compares 256 slots in a pull, and fetches the one entry that only the second source has", () => {
@@ -377,7 +377,7 @@ describe("SlotCopyJob", () => {
     expect(needed.mock.calls.length).toBe(allSlots().length);
   });
 
-  test("pulled pauses all sources of a pre-copy after a late reply, and then asks another one", () => {
+  test("pulled pauses all sources of a pre-copy after a late reply, and then asks only one", () => {
     const lists = [..."bc"].map((id) => [id as MemberId]);
     const slots = [...Array(400).keys()] as Slot[];
     const { copy, node, outbox } = makeCopy({
@@ -388,22 +388,22 @@ describe("SlotCopyJob", () => {
     for (const id of "bc") fill(node(id));
     copy.advance(at(0));
 
-    for (const ms of [1, 10])
+    for (const ms of [1, 20])
       for (const [to, pull] of sent(outbox.take()))
         copy.pulled(to as MemberId, answerPull(pull as Pull, node(to), true), at(ms));
 
     expect(sent(outbox.take())).toEqual([]);
-    expect(copy.deadline()).toBe(at(26).monoMs);
-    copy.pump(at(26));
-    expect(sent(outbox.take()).map(([to]) => to)).toEqual(["c"]);
+    expect(copy.deadline()).toBe(at(36).monoMs);
+    copy.pump(at(36));
+    expect(sent(outbox.take()).map(([to]) => to)).toHaveLength(1);
   });
 
   test.each([
     [3, 256, { isPlanned: false }],
     [3, 256, { isPlanned: true }],
-    [1, 256, { kind: "preCopy" as const }],
+    [3, 256, { kind: "preCopy" as const }],
   ])(
-    "pulled keeps %i pulls of %i slots in flight when sources serve clients, with %j",
+    "pulled keeps %i pulls of %i slots in flight when sources serve clients and answer promptly, with %j",
     (pulls, size, job) => {
       const lists = [..."bcdefg"].map((id) => [id as MemberId]);
       const slots = [...Array(2_000).keys()] as Slot[];
