@@ -11,6 +11,8 @@
 // - slot: all or part (a piece) of one hash slot. It starts with two entry versions. `floor` is the highest
 //   version ever evicted or removed from the slot. `cleared` is the version up to which `clear` has removed
 //   the slot's entries. The entries follow. A damaged piece loses only its own slot.
+// - uses: the key hashes (xxHash32) of entries that precede it in its slot, each as often as its use count.
+//   They only guide eviction, so a damaged frame is skipped. Releases up to 0.8.0 write none.
 // - rules: JSON with the invalidation rules, as known after all slots were written.
 // - end: the frame and entry counts, and the offset of the rules.
 //
@@ -27,7 +29,7 @@ const MAGIC = Buffer.from("RINGHOLD\r\n\u001a\n", "latin1");
 export const PREAMBLE_BYTES = MAGIC.length + 4;
 
 /** Frame kinds. A number is never reused. */
-export const FRAME = { head: 1, slot: 2, rules: 3, end: 4 } as const;
+export const FRAME = { head: 1, slot: 2, rules: 3, end: 4, uses: 5 } as const;
 export const FRAME_HEADER_BYTES = 16;
 export const END_BYTES = FRAME_HEADER_BYTES + 24;
 /** Size limit of a frame's payload. It has room for the largest configurable value plus its key. */
@@ -52,6 +54,12 @@ export interface SlotPiece {
   readonly count: number;
   /** The frame's entries. The iterator reuses one object, and throws {@link DamagedSnapshot} on bad data. */
   readonly entries: Iterable<PackedEntry>;
+}
+
+/** The content of a frame of kind `uses`. */
+export interface SlotUses {
+  readonly slot: Slot;
+  readonly usedHashes: Int32Array;
 }
 
 export interface SnapshotEnd {
@@ -141,6 +149,14 @@ export class FrameBuffer {
     this.#reserve(24);
     for (const number of [frames, entries, rulesAt]) this.#float(number);
     this.#end(FRAME.end);
+  }
+
+  uses(slot: Slot, hashes: readonly number[]): void {
+    this.#begin();
+    this.#reserve(4 * hashes.length);
+    new Int32Array(this.#bytes.buffer, this.#at, hashes.length).set(hashes);
+    this.#at += 4 * hashes.length;
+    this.#end(FRAME.uses | (slot << 16));
   }
 
   /** Begins a frame for one hash slot; entries follow, then {@link endSlot}. */
@@ -288,6 +304,11 @@ export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPi
   const [floor, cleared] = [view.getFloat64(0, true), view.getFloat64(8, true)];
   checkFormat(isCount(floor) && isCount(cleared));
   return { slot, isLast, floor, cleared, count: countEntries(view), entries: new EntryReader(view) };
+}
+
+/** Decodes a frame of use counts without copying. */
+export function readUses({ slot }: FrameHeader, payload: Buffer): SlotUses {
+  return { slot, usedHashes: new Int32Array(payload.buffer, payload.byteOffset, payload.length >> 2) };
 }
 
 /** Iterates over the entries of a slot frame, reusing one object. A generator would be slower. */

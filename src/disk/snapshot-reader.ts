@@ -23,7 +23,9 @@ import {
   readFrameHeader,
   readJson,
   readSlot,
+  readUses,
   type SlotPiece,
+  type SlotUses,
   type SnapshotEnd,
 } from "./snapshot-format.ts";
 import { parseHead, parseRules, type SnapshotHead } from "./snapshot-metadata.ts";
@@ -101,12 +103,14 @@ export class SnapshotReader {
   }
 
   /** Yields the content of each hash slot frame in file order. Stops where the file becomes unreadable. */
-  async *pieces(): AsyncGenerator<SlotPiece | DamagedPiece, void> {
+  async *pieces(): AsyncGenerator<SlotPiece | SlotUses | DamagedPiece, void> {
     const frames = this.#frames;
     while (frames.at < this.#end.rulesAt) {
       const frame = await frames.next().catch(ignoreDamage);
       if (frame === undefined) return;
       if (frame.header.kind === FRAME.slot) yield pieceOf(frame);
+      else if (frame.header.kind === FRAME.uses && frame.isIntact)
+        yield readUses(frame.header, frame.payload);
     }
   }
 

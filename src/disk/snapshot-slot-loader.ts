@@ -7,7 +7,7 @@ import type { PackedEntry } from "../core/store/packed-entry.ts";
 import type { MergeOptions, Store } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
 import type { MemoryShortage } from "./memory-shortage.ts";
-import { DamagedSnapshot, type SlotPiece } from "./snapshot-format.ts";
+import { DamagedSnapshot, type SlotPiece, type SlotUses } from "./snapshot-format.ts";
 
 /** The most memory that a stored entry takes beside its key and value. */
 const ENTRY_EXTRA_BYTES = 64;
@@ -49,8 +49,12 @@ export class SlotLoader {
     return { memoryBytes: bytesMax, unevictableBytes: pinnedBytes + transactionBytes + this.#refusedBytes };
   }
 
-  take(piece: SlotPiece | DamagedPiece): void {
+  take(piece: SlotPiece | SlotUses | DamagedPiece): void {
     const { slot } = piece;
+    if ("usedHashes" in piece) {
+      for (const hash of piece.usedHashes) this.#store.countUse(slot, hash);
+      return;
+    }
     this.#last = slot;
     if (this.#damaged.has(slot)) return;
     const count = "isDamaged" in piece ? undefined : this.#merge(piece);

@@ -17,6 +17,7 @@ import {
   readFrameHeader,
   readJson,
   readSlot,
+  readUses,
 } from "./snapshot-format.ts";
 import { parseHead, parseRules, type SnapshotHead } from "./snapshot-metadata.ts";
 import { SlotLoader } from "./snapshot-slot-loader.ts";
@@ -80,6 +81,7 @@ export class SnapshotStream {
       const times = { writtenMs: head.wallMs, loadedMs: readNow().wallMs };
       this.#open = { head, loader: new SlotLoader(this.#store, times) };
     } else if (header.kind === FRAME.slot) this.#open.loader.take(readSlot(header, payload));
+    else if (header.kind === FRAME.uses) this.#open.loader.take(readUses(header, payload));
     else if (header.kind === FRAME.rules) this.#store.invalidate(parseRules(readJson(payload)));
     else if (header.kind === FRAME.end) this.#isComplete = true;
   }

@@ -25,6 +25,8 @@ export class StoreEncoder {
   #rest: string[] | undefined;
   /** Supplies further keys, if the slot has too many to list at once. */
   #walk: SlotWalk | undefined;
+  /** The use counts of the keys being written, which follow the last of those keys. */
+  #usedHashes: readonly number[] = [];
   frameCount = 0;
   entryCount = 0;
   readonly #taker: EntrySink;
@@ -76,6 +78,8 @@ export class StoreEncoder {
     const cleared = store.clearedVersion(slot);
     this.#frames.endSlot({ slot, isLast, floor: store.floor(slot), cleared });
     this.frameCount++;
+    if (this.#usedHashes.length > 0 && (this.#rest?.length ?? 0) === 0)
+      this.#frames.uses(slot, this.#usedHashes);
     if (!isLast) return;
     this.#rest = undefined;
     this.#slot++;
@@ -90,6 +94,7 @@ export class StoreEncoder {
       return this.#writeRest(slot, this.#rest);
     }
     const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);
+    this.#usedHashes = store.usedHashes(slot);
     if (count === store.digest(slot).count) return true;
     // Remember the keys that did not fit. `heads` lists all keys in encoding order; the first `count` fitted.
     this.#rest = Array.from(store.heads(slot), ({ key }) => key).slice(count);
@@ -107,7 +112,11 @@ export class StoreEncoder {
   }
 
   #writeRest(slot: Slot, rest: string[]): boolean {
-    if (rest.length === 0) for (const { key } of this.#walk?.next() ?? []) rest.push(key);
+    if (rest.length === 0 && this.#walk !== undefined) {
+      const { position } = this.#walk;
+      for (const { key } of this.#walk.next()) rest.push(key);
+      this.#usedHashes = this.#store.usedHashes(slot, position, this.#walk.position);
+    }
     while (rest.length > 0 && !this.#taker.isFull) {
       const entry = this.#store.peek(slot, rest.pop()!);
       if (entry !== undefined) this.#write(entry);

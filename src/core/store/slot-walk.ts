@@ -33,6 +33,11 @@ export class SlotWalk {
     return this.#after === undefined;
   }
 
+  /** Where the next step resumes; `undefined` at the end. */
+  get position(): WalkPosition | undefined {
+    return this.#after;
+  }
+
   /** The next entries, at most {@link STEP_ENTRIES_MAX}. */
   next(): EntryHead[] {
     const heads: EntryHead[] = [];

@@ -10,6 +10,7 @@ import {
   paddedLength,
   readFrameHeader,
   readSlot,
+  readUses,
 } from "../../../src/disk/snapshot-format.ts";
 import { SlotLoader } from "../../../src/disk/snapshot-slot-loader.ts";
 import { StoreEncoder } from "../../../src/disk/store-encoder.ts";
@@ -75,8 +76,8 @@ export function load({ bytes, wallMs }: Snapshot, store: Store, loadedMs: number
   for (let at = 0; at < bytes.length; ) {
     const header = readFrameHeader(bytes, at);
     const start = at + FRAME_HEADER_BYTES;
-    if (header.kind === FRAME.slot)
-      loader.take(readSlot(header, bytes.subarray(start, start + header.length)));
+    const read = header.kind === FRAME.slot ? readSlot : readUses;
+    loader.take(read(header, bytes.subarray(start, start + header.length)));
     at = start + paddedLength(header.length);
   }
   if (loader.shortage !== undefined)

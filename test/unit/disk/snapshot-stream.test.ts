@@ -3,10 +3,12 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Store } from "../../../src/core/store/store.ts";
+import { SnapshotReader } from "../../../src/disk/snapshot-reader.ts";
 import { SnapshotStream } from "../../../src/disk/snapshot-stream.ts";
 import { FIXTURE_HEAD, fixtureStore } from "../../support/fixtures/snapshot-1.ts";
-import { contentOf, newFolder, newStore, write } from "./fixture.ts";
+import { contentOf, entry, fill, newFolder, newStore, WALL_MS, write } from "./fixture.ts";
 
 async function snapshotOf(store: Store): Promise<Buffer> {
   const file = join(await newFolder(), "snapshot");
@@ -36,4 +38,26 @@ test("SnapshotStream throws for a truncated or damaged snapshot", async () => {
 
   expect(() => truncated.end()).toThrow("is truncated");
   expect(() => new SnapshotStream(newStore()).write(bytes)).toThrow("is damaged");
+});
+
+test.each([
+  [20, 10],
+  [20, 30_000],
+  [2_500, 300],
+])("a file and a stream keep the use counts of a slot with %i values of %i bytes", async (count, size) => {
+  const [store, loaded, streamed] = [newStore(), newStore(), newStore()];
+  const [slot, file] = [slotOfKey("{a}"), join(await newFolder(), "snapshot")];
+  for (let index = 0; index < count; index++) {
+    fill(store, [entry(`{a}${index}`, 1, { value: new Uint8Array(size) })]);
+    for (let reads = index % 4; reads > 0; reads--) store.get(slot, `{a}${index}`, WALL_MS);
+  }
+
+  await write(file, store);
+  const reader = await SnapshotReader.open(file);
+  await reader.load(loaded).finally(() => reader.close());
+  new SnapshotStream(streamed).write(await readFile(file));
+
+  expect(store.usedHashes(slot)).toHaveLength(1.5 * count);
+  for (const copy of [loaded, streamed])
+    expect(copy.usedHashes(slot).toSorted()).toEqual(store.usedHashes(slot).toSorted());
 });
