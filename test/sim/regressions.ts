@@ -64,7 +64,7 @@ export const REGRESSIONS: Readonly<
   },
   "handover waits for a link": {
     scenario: "async-order",
-    seed: 9400021,
+    seed: 9400105,
     fault: "a replica passed over a new first replica to which it had no link yet, and an increment was lost",
   },
   "unknown outcome given up": {
