@@ -8,6 +8,7 @@ import { join, resolve } from "node:path";
 import { CacheError } from "../base/errors.ts";
 import { openDurable } from "../io/os/durable-file.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
+import { folderIdOf } from "./folder-id.ts";
 import { FolderLock, FolderTaken } from "./folder-lock.ts";
 import { DamagedSnapshot, NewerFormat } from "./snapshot-format.ts";
 import { SnapshotReader } from "./snapshot-reader.ts";
@@ -24,11 +25,14 @@ export interface FolderOwner {
 /** A locked data folder: finds the newest snapshot, adds new ones and deletes old ones. */
 export class DataFolder {
   readonly path: string;
+  /** See {@link folderIdOf}. */
+  readonly id: string;
   readonly #lock: FolderLock;
   /** The newest snapshot that this process found or wrote. Any newer file must come from another node. */
   #latest: string | undefined;
 
-  private constructor(path: string, lock: FolderLock) {
+  private constructor({ path, id }: Pick<DataFolder, "path" | "id">, lock: FolderLock) {
+    this.id = id;
     this.path = path;
     this.#lock = lock;
   }
@@ -43,7 +47,7 @@ export class DataFolder {
     try {
       if ((await mkdir(path, { recursive: true })) !== undefined) await giveToFolderOwner(path);
       await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
-      const own = new DataFolder(path, await FolderLock.take(path, node));
+      const own = new DataFolder({ path, id: await folderIdOf(path) }, await FolderLock.take(path, node));
       for (const name of await readdir(path)) if (PART_FILE_NAME.test(name)) await rm(join(path, name));
       own.#latest = (await own.#files()).at(-1);
       return own;

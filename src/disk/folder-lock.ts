@@ -9,7 +9,7 @@ import { randomBytes } from "node:crypto";
 import { readlinkSync } from "node:fs";
 import { link, readFile, rename, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { identifyProcessAsync, processStateAsync } from "../io/os/os-process.ts";
 import { wallMs } from "../io/time/clock.ts";
 import { clearInterval, setInterval, sleep } from "../io/time/real-timers.ts";
@@ -25,6 +25,8 @@ interface Owner {
   readonly machine: string;
   readonly pid: number;
   readonly startTime: string;
+  /** The folder's inode, which differs in a copy of the folder. Releases up to 0.8.0 omit it. */
+  readonly inode: string | undefined;
 }
 
 /** Thrown when another process holds the lock. The message describes that process. */
@@ -55,7 +57,13 @@ export class FolderLock {
   static async take(folder: string, node: string): Promise<FolderLock> {
     const file = join(folder, FILE);
     const startTime = (await identifyProcessAsync(process.pid))?.startTime ?? "";
-    const owner: Owner = { node, machine: machine(), pid: process.pid, startTime };
+    const owner: Owner = {
+      node,
+      machine: machine(),
+      pid: process.pid,
+      startTime,
+      inode: await inodeOf(folder),
+    };
     const text = JSON.stringify({ ...owner, token: randomBytes(8).toString("hex") });
     while (!(await maybeCreate(file, text))) await removeIfStale(file);
     return new FolderLock(file, text);
@@ -109,8 +117,11 @@ async function removeIfStale(file: string): Promise<void> {
   const text = await readText(file);
   if (text === undefined) return;
   const owner = parseOwner(text);
+  const isCopied = owner?.inode !== undefined && owner.inode !== (await inodeOf(dirname(file)));
   const isAlive =
-    owner?.machine === machine() ? (await processStateAsync(owner)) !== "gone" : await isTouched(file);
+    owner?.machine === machine() && !isCopied
+      ? (await processStateAsync(owner)) !== "gone"
+      : await isTouched(file);
   if (isAlive) throw new FolderTaken(describe(owner));
   // Another process may have replaced the stale lock file with its own meanwhile. So move the file aside
   // first, and put it back if it is not the stale one.
@@ -118,6 +129,11 @@ async function removeIfStale(file: string): Promise<void> {
   await rename(file, removed).catch(ignoreMissing);
   if ((await readText(removed)) !== text) await link(removed, file).catch(() => {});
   await rm(removed, { force: true });
+}
+
+async function inodeOf(folder: string): Promise<string> {
+  const { dev, ino } = await stat(folder, { bigint: true });
+  return `${dev}:${ino}`;
 }
 
 async function isTouched(file: string): Promise<boolean> {
@@ -152,9 +168,9 @@ function namespace(): string {
 
 function parseOwner(text: string): Owner | undefined {
   try {
-    const { node, machine: where, pid, startTime } = JSON.parse(text) as Partial<Owner>;
+    const { node, machine: where, pid, startTime, inode } = JSON.parse(text) as Partial<Owner>;
     const isWhole = typeof pid === "number" && typeof startTime === "string" && typeof where === "string";
-    return isWhole ? { node: String(node), machine: where, pid, startTime } : undefined;
+    return isWhole ? { node: String(node), machine: where, pid, startTime, inode } : undefined;
   } catch {
     return undefined;
   }

@@ -15,15 +15,24 @@ export interface SnapshotHead {
   readonly wallMs: number;
   /** The members of the ring when the snapshot was written. */
   readonly members: readonly FormerMember[];
+  /** The folder that the file was written to (`folder-id.ts`). Releases up to 0.8.0 omit it. */
+  readonly folderId?: string;
 }
 
 /** Parses the snapshot's first frame. @throws {DamagedSnapshot} when a field is missing or invalid */
 export function parseHead(raw: unknown): SnapshotHead {
-  const { cluster, genesisId, node, wallMs, members } = objectOf(raw);
+  const { cluster, genesisId, node, wallMs, members, folderId } = objectOf(raw);
   checkFormat(typeof cluster === "string" && typeof genesisId === "string");
   checkFormat(typeof node === "string" && isMemberId(node) && isCount(wallMs));
   checkFormat(Array.isArray(members));
-  return { cluster, genesisId, node, wallMs, members: members.map(parseMember) };
+  return {
+    cluster,
+    genesisId,
+    node,
+    wallMs,
+    members: members.map(parseMember),
+    ...(typeof folderId === "string" && { folderId }),
+  };
 }
 
 function parseMember(raw: unknown): FormerMember {

@@ -28,6 +28,8 @@ export interface SnapshotsSetup {
 /** An open snapshot, and how the node that wrote it stopped. */
 export interface OpenSnapshot {
   readonly reader: SnapshotReader;
+  /** See {@link WarmStart.isOriginal}. */
+  readonly isOriginal?: boolean;
   readonly stop: StopKind | undefined;
 }
 
@@ -66,7 +68,7 @@ export class RestoredStore {
    *
    * @throws {CacheError} ERR_INVALID_OPTION if `memory` is too small for the entries that may not be evicted
    */
-  async load({ reader, stop: recorded }: OpenSnapshot): Promise<void> {
+  async load({ reader, stop: recorded, isOriginal = false }: OpenSnapshot): Promise<void> {
     const { logger } = this.#setup;
     const beganMs = monotonicMs();
     const loaded = await reader.load(this.store).finally(() => reader.close());
@@ -80,7 +82,7 @@ export class RestoredStore {
     if (shortage !== undefined)
       logger.error(shortage, "the system refused memory: locks or pinned entries of the snapshot are lost");
     const stop = recorded === "clean" && (slotsDamaged > 0 || shortage !== undefined) ? undefined : recorded;
-    this.#setWarm({ head, stop }, { rules, preparedKeys });
+    this.#setWarm({ head, stop }, { rules, preparedKeys, isOriginal });
   }
 
   /** Prepares the store for another node, with the same store options. Without `inherited`, empties it. */
@@ -94,19 +96,20 @@ export class RestoredStore {
     store.reserve(0);
     if (inherited === undefined) for (let slot = 0; slot < SLOT_COUNT; slot++) store.drop(slot as Slot);
     else
-      this.#setWarm(inherited, { rules: [], preparedKeys: await reopenTransactions(store, inherited.head) });
+      this.#setWarm(inherited, {
+        rules: [],
+        isOriginal: true,
+        preparedKeys: await reopenTransactions(store, inherited.head),
+      });
   }
 
-  #setWarm(
-    { head, stop }: Inherited,
-    { rules, preparedKeys = [] }: Pick<WarmStart, "rules" | "preparedKeys">,
-  ): void {
+  #setWarm({ head, stop }: Inherited, rest: Pick<WarmStart, "rules" | "preparedKeys" | "isOriginal">): void {
     // The next lines put the node's current name in the saved member list, in case the node was renamed.
     const id: MemberId = this.#setup.options.name;
     const members = head.members
       .filter((member) => member.id !== id || head.node === id)
       .map((member) => (member.id === head.node ? { ...member, id } : member));
-    this.warm = { genesisId: head.genesisId, wallMs: head.wallMs, members, rules, preparedKeys, stop };
+    this.warm = { genesisId: head.genesisId, wallMs: head.wallMs, members, ...rest, stop };
   }
 
   /** Sets the listener that is told of all changes to the store from now on. */

@@ -163,7 +163,7 @@ export class Snapshots {
     let written: Written | undefined;
     try {
       await this.#folder.add(wallMs, async (handle) => {
-        const head = { ...lineage, cluster, node, wallMs };
+        const head = { ...lineage, cluster, node, wallMs, folderId: this.#folder.id };
         written = await writeSnapshot(handle, { store: this.#restored.store, head }, options);
       });
     } catch (error) {
@@ -196,5 +196,6 @@ async function openNewest(
     logger.error({ file, reason }, "a snapshot is unusable: falling back to the previous one, if any");
   });
   const recorded = await readStopRecord(folder.path);
-  return reader && { reader, stop: recorded === "clean" && !isNewest ? undefined : recorded };
+  const stop = recorded === "clean" && !isNewest ? undefined : recorded;
+  return reader && { reader, stop, isOriginal: reader.head.folderId === folder.id };
 }

@@ -24,6 +24,15 @@ export function parseAddress(text: string): Address | undefined {
   return port > PORT_MAX ? undefined : { host: match[1] ?? match[2] ?? "", port };
 }
 
+/** A placeholder for a member's address. Released nodes and clients need a valid one, unique in the ring. */
+export function unknownAddress(index: number): string {
+  return `unknown-${index + 1}.invalid:${DEFAULT_PORT}`;
+}
+
+export function isUnknownAddress(address: string): boolean {
+  return /^unknown-\d+\.invalid:/.test(address);
+}
+
 /** Formats an address as `host:port`, with an IPv6 host in brackets. */
 export function formatAddress(address: Address): string {
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;

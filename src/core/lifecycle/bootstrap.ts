@@ -188,6 +188,10 @@ export class Bootstrap {
 
   looked(results: readonly DiscoveryResult[], now: Now): void {
     const { cluster, outbox } = this.#parts;
+    if (cluster.membership.hasOutlivedNamesake(results)) {
+      this.#endStandby(results, now);
+      return;
+    }
     cluster.membership.looked(results, now, outbox.effects);
     if (this.#id !== "") return;
     for (const node of results.flatMap(({ met }) => met)) this.#noteFellow(node);
@@ -195,6 +199,20 @@ export class Bootstrap {
     const verdict = this.#formation.looked(results, now.monoMs, this.#mayIgnoreSilence(results, now));
     if (verdict === "look again") cluster.membership.hurryDiscovery(now);
     if (verdict === "found") this.#found(results, now);
+  }
+
+  /**
+   * Looks for a cluster as after a start, without the entries, which the namesake may have changed. The node
+   * keeps its generation, so it would stand by again rather than displace a later process.
+   */
+  #endStandby(results: readonly DiscoveryResult[], now: Now): void {
+    const { cluster, options, store } = this.#parts;
+    this.#noteFormer(this.#id, [], now);
+    this.#abandon();
+    for (let slot = 0; slot < SLOT_COUNT; slot++) store.drop(slot as Slot);
+    const met = results.flatMap((result) => result.met.map(({ address }) => address));
+    const seeds = [...(options.seeds.length > 0 ? options.seeds : [options.address]), ...met];
+    cluster.begin(now, { isFounder: false, seeds });
   }
 
   #noteFellow({ id, genesisId }: NodeIdentity): void {

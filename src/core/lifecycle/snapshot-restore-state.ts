@@ -8,12 +8,17 @@
 // Loaded data is kept when the ring assigns its slots to this node. Such a slot takes no part in quorums
 // until it has been compared with enough other replicas (repair/replica-warm-up.ts). Anti-entropy later
 // compares the slot with the remaining replicas.
+//
+// A snapshot that may be a backup keeps its members' places, but not their addresses. A node that dialled
+// them would merge with the original cluster, and take the names of its members.
 
+import { unknownAddress } from "../../base/connection/address.ts";
 import { familyOf, restartedId } from "../../base/connection/cluster-id.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import type { NodeCoreOptions } from "../options.ts";
 import { isSnapshotTrusted } from "../replica/copy-trust-rules.ts";
-import type { FormerMember, StopKind, WarmStart } from "../shared/warm-start.ts";
+import { type FormerMember, mayBeBackup, type StopKind, type WarmStart } from "../shared/warm-start.ts";
 import type { Store } from "../store/store.ts";
 
 const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
@@ -37,10 +42,15 @@ export class SnapshotRestoreState {
   isFullRestart = false;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
-  constructor(store: Store, warm: WarmStart | undefined, replicas: number) {
+  constructor(
+    store: Store,
+    warm: WarmStart | undefined,
+    { id, address, replicas }: Pick<NodeCoreOptions, "id" | "address" | "replicas">,
+  ) {
     this.#isOnlyCopy = replicas === 1;
     this.#store = store;
-    this.#warm = warm;
+    this.#warm =
+      warm !== undefined && mayBeBackup(warm, { writer: id, address }) ? withoutAddresses(warm) : warm;
     this.preparedKeys = new Set(warm?.preparedKeys);
     this.#isKept = (warm?.genesisId ?? "") !== "";
     this.#isRestoring = this.#isKept;
@@ -121,4 +131,11 @@ export class SnapshotRestoreState {
     this.#isKept = false;
     for (const slot of slots) states.flagForRepair(slot);
   }
+}
+
+function withoutAddresses(warm: WarmStart): WarmStart {
+  return {
+    ...warm,
+    members: warm.members.map((member, index) => ({ ...member, address: unknownAddress(index) })),
+  };
 }

@@ -126,6 +126,8 @@ export class Membership {
   readonly #syncs: MemberTableSync;
   #sweepAtMs: number;
   #namesake: MemberRecord | undefined;
+  /** While this node stands by: whether a member has sent its records since the last discovery round. */
+  #isToldOfNamesake = true;
   #hasLostName = false;
   /** The cached result of {@link deadline}. Handling a message, a tick or any other event resets it. */
   #deadlineMs: number | undefined;
@@ -375,6 +377,15 @@ export class Membership {
       if (genesisId !== "" && !isInView) this.#messenger.sendSync({ id, address }, true, step);
     }
     this.#contacts.looked(sights, !this.hasTable, now.monoMs);
+    if (this.#namesake !== undefined && !this.#isToldOfNamesake)
+      this.#contacts.called({ ...this.#namesake, genesisId: "", founds: false }, now.monoMs);
+    this.#isToldOfNamesake = false;
+  }
+
+  /** Whether this discovery round shows that the namesake has ended, and no member is left to say so. */
+  hasOutlivedNamesake(sights: readonly DiscoveryResult[]): boolean {
+    const listed = sights.find(({ at }) => at === this.#namesake?.address)?.listed;
+    return !this.#isToldOfNamesake && listed?.every(({ answer }) => answer === "refused") === true;
   }
 
   /** Records a node that dialled this node before this node had joined a cluster. */
@@ -483,6 +494,7 @@ export class Membership {
     }
     this.#namesake = namesake;
     if (this.#namesake === undefined) return false;
+    this.#isToldOfNamesake ||= recordsOf(message).some(({ id }) => id === self.id);
     if (known === undefined) step.out.push({ kind: "unlink", hasClients: true });
     this.#view.reportDuplicate(this.#namesake.address, step);
     return true;

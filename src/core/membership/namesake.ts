@@ -4,7 +4,9 @@
 // The earlier process therefore *stands by* once it hears of its namesake. It leaves its ring, and answers no
 // probes, which would keep the namesake's record alive. It goes on dialling the members, which tell it that
 // record. When the namesake has died or left, it rejoins as a restarted node does
-// (`liveness/membership-boots.ts`).
+// (`liveness/membership-boots.ts`). If all members were displaced, none may be left to tell it. So a node
+// that is told nothing dials the namesake, and looks for a cluster anew if the connection is refused
+// (`lifecycle/bootstrap.ts`). Silence is no such evidence: the namesakes may serve behind a partition.
 //
 // Both may advertise one address, such as a DNS name that now leads to the later process. But a higher
 // generation at a node's own address may also be its predecessor, whose clock was ahead. A node finds that

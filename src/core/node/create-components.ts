@@ -147,7 +147,7 @@ function createCluster({ options, store, hashes, prng, warm, hooks, now, later }
     outbox,
   );
   const clock = new HybridClock(clockSkewMsMax);
-  const loaded = new SnapshotRestoreState(store, warm, options.replicas);
+  const loaded = new SnapshotRestoreState(store, warm, options);
   const parts = {
     ...{ options, hashes, prng, heartbeats, slots },
     formerMembers: () => loaded.formerMembers,

@@ -32,6 +32,19 @@ export interface WarmStart {
   readonly preparedKeys?: readonly string[];
   /** How the node that wrote the snapshot stopped; `undefined` after a crash. */
   readonly stop?: StopKind | undefined;
+  /** Whether the entries are known not to come from a copy of the folder. @default false */
+  readonly isOriginal?: boolean;
+}
+
+/**
+ * Whether the snapshot may be a backup whose cluster still runs, so that the node must not contact the
+ * addresses in it. A node at the address of the snapshot's `writer` has taken that node's place.
+ */
+export function mayBeBackup(
+  { members, isOriginal }: Pick<WarmStart, "members" | "isOriginal">,
+  { writer, address }: { readonly writer: string; readonly address: string },
+): boolean {
+  return isOriginal !== true && !members.some((member) => member.id === writer && member.address === address);
 }
 
 /** What a snapshot records about a ring member. */

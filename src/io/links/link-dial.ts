@@ -3,7 +3,7 @@
 
 import { isIP, type LookupFunction, type Socket } from "node:net";
 import type WebSocket from "ws";
-import { parseAddress } from "../../base/connection/address.ts";
+import { isUnknownAddress, parseAddress } from "../../base/connection/address.ts";
 import { CacheError, type ErrorCode } from "../../base/errors.ts";
 import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../../wire/limits.ts";
 import {
@@ -57,6 +57,10 @@ export function refusalDelayMs(): number {
  * a node of this cluster, or is this node itself; ERR_CLOSED when aborted
  */
 export function dialLink(options: DialOptions): Promise<Link> {
+  if (isUnknownAddress(options.address))
+    return Promise.reject(
+      new CacheError("ERR_UNREACHABLE", "This member has not returned since the cluster moved"),
+    );
   return new Promise((resolve, reject) => {
     // The constructor starts the dial, which settles the promise.
     void new Dial(options, resolve, reject);

@@ -2,6 +2,7 @@
 // The checker sees the state of every process.
 
 import { areRivals } from "../../../src/base/connection/cluster-id.ts";
+import { LiveClusterView } from "../../../src/core/liveness/live-cluster-view.ts";
 import type { NodeProcess } from "../world/node-process.ts";
 import type { World } from "../world/world.ts";
 import { Violation } from "./violation.ts";
@@ -23,10 +24,17 @@ export function checkFounding(world: World, node: NodeProcess): void {
     (each) =>
       ![each.genesisId, ""].includes(node.genesisId) &&
       each.genesisId !== "" &&
+      world.drillHosts.has(each.host) === world.drillHosts.has(node.host) &&
+      !isStandingBy(each) &&
       !mayMerge(each.genesisId) &&
       !isOutOfReach(each),
   );
   if (other === undefined) return;
   const text = `${node.id} founds ${node.genesisId} while ${other.id} is in ${other.genesisId}`;
   throw new Violation("never two clusters", text, world.queue.count);
+}
+
+/** A node whose name a later process has taken keeps its cluster ID, but has no ring and serves nothing. */
+function isStandingBy({ view }: NodeProcess): boolean {
+  return view instanceof LiveClusterView && view.membership.namesake !== undefined;
 }

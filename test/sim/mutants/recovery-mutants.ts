@@ -170,6 +170,16 @@ export const RECOVERY_MUTANTS: readonly Control[] = [
     catches: ["no old value is read", "a lock has one holder"],
   },
   {
+    name: "dials-original",
+    title: "a node that starts from a backup dials the addresses in it",
+    overrides: {
+      createNode: (options, ports, now) =>
+        createCoreNode(options, { ...ports, warm: ports.warm && { ...ports.warm, isOriginal: true } }, now),
+    },
+    scenario: "backup-drill",
+    catches: ["no acknowledged write lost"],
+  },
+  {
     name: "no-restore-tombstone",
     title: "after a full restart, a write that finds no key leaves no tombstone",
     overrides: { Store: TombstoneSkippingStore },

@@ -2,6 +2,7 @@
 
 import type { Scenario } from "../runner/run-seed.ts";
 import { AVAILABILITY_SCENARIOS } from "./availability.ts";
+import { allDisplaced, backupDrill } from "./backups.ts";
 import { loss, stalls } from "./bad-links.ts";
 import { batchedCommits, fullBudget } from "./budget.ts";
 import { calm } from "./calm.ts";
@@ -95,6 +96,8 @@ export const SCENARIOS: readonly Scenario[] = [
   uneven,
   twin,
   stoppedTwin,
+  allDisplaced,
+  backupDrill,
   replacement,
   surge,
   platform,

@@ -132,6 +132,8 @@ export class World implements NodeObserver {
   readonly names = new Map<string, (host: string) => readonly string[]>();
   /** When a network cut that involves each host last began or ended (virtual ms). */
   readonly lastCutMs = new Map<string, number>();
+  /** The hosts on which a backup is tried out. Their nodes are meant to form a second cluster. */
+  readonly drillHosts = new Set<string>();
   /** Every network cut so far. */
   readonly cuts: { readonly hosts: readonly string[]; readonly fromMs: number; untilMs: number }[] = [];
   readonly defaultReaders: DefaultReaders;
