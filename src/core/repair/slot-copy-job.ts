@@ -355,7 +355,8 @@ export class SlotCopyJob {
     const throttled = this.#job.kind === "preCopy" && pauseMs > 0 ? PULLS_MAX.preCopy : PULLS_MAX.serving;
     this.#pullsMax = yields ? throttled : PULLS_MAX.unthrottled;
     source.nextMs = now.monoMs + (yields ? pauseMs : 0);
-    if (yields && this.#job.kind === "preCopy") this.#pausedUntilMs = Math.max(this.#pausedUntilMs, source.nextMs);
+    if (yields && this.#job.kind === "preCopy")
+      this.#pausedUntilMs = Math.max(this.#pausedUntilMs, source.nextMs);
     // Ask before the merge, while a new slot is still empty.
     const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
     const answer = { reply, differs, unmatched: unmatchedBySlot(reply, asked, source.partial) };
