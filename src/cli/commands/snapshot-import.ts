@@ -3,11 +3,12 @@
 
 import type { Command } from "commander";
 import { countOf } from "../../base/text/text-table.ts";
-import { type ConnectionOptions, withCache } from "../connection.ts";
+import { type ConnectionOptions, httpOptions, withCache } from "../connection.ts";
 import { EXIT } from "../errors.ts";
 import type { ImportPlan, LineOutcome } from "../import-export/entry-import.ts";
 import { ImportSource } from "../import-export/import-source.ts";
 import { integer, option, withOptions } from "../options.ts";
+import { type ClusterView, collectView } from "../output/fetch-cluster-status.ts";
 import { printJson, printLine, printMessage, printNote } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { withCleanUp } from "../process/signals.ts";
@@ -38,14 +39,30 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
       withCleanUp(
         async () => {
           const target = { cache, redis: new RedisEntries(driver) };
+          const before = await viewIfAllowed(options);
           for await (const outcome of importEntries(target, source.chunks(), options))
             report.add(outcome, source.share);
+          report.evicted = evictedBetween(before, before && (await viewIfAllowed(options)));
         },
         () => report.stopped(),
       ),
     ),
   );
   report.finish(options.json === true);
+}
+
+/** `undefined` if the status cannot be read, as by a user without the permission `admin`. */
+function viewIfAllowed(options: ConnectionOptions): Promise<ClusterView | undefined> {
+  return collectView(options.server.seeds, httpOptions(options)).catch(() => undefined);
+}
+
+/** Each replica counts an eviction, so this is the nodes' sum divided by the number of copies. */
+function evictedBetween(before: ClusterView | undefined, after: ClusterView | undefined): number {
+  if (before === undefined || after === undefined) return 0;
+  let copies = 0;
+  for (const [id, { store }] of after.answers)
+    copies += Math.max(0, store.evictionsTotal - (before.answers.get(id)?.store ?? store).evictionsTotal);
+  return Math.ceil(copies / Math.min(after.asked.replicas, after.answers.size));
 }
 
 /** Counts the outcomes of imported lines, and prints progress, warnings and the final summary. */
@@ -56,6 +73,8 @@ class ImportReport {
   readonly #skip: number;
   /** Number of the last processed line. All earlier lines have been processed too. */
   #done = 0;
+  /** The entries that the cluster evicted during the import, whoever had written them. */
+  evicted = 0;
 
   constructor(skip: number) {
     this.#skip = skip;
@@ -90,10 +109,15 @@ class ImportReport {
       printNote(
         `${countOf(lock, "lock")} of the exporting cluster ${lock === 1 ? "was" : "were"} not stored`,
       );
+    const { evicted } = this;
+    if (evicted > 0)
+      printNote(
+        `the cache is full, and evicted ${countOf(evicted, "entry")} during the import: raise --memory to keep all`,
+      );
     if (bad > REMARKS_MAX)
       printMessage(`${countOf(bad - REMARKS_MAX, "more line is", "more lines are")} left out`);
     if (bad > 0) process.exitCode = EXIT.failed;
-    if (isJson) printJson({ stored, expired, bad });
+    if (isJson) printJson({ stored, expired, bad, ...(evicted > 0 && { evicted }) });
     else
       printLine(
         `${countOf(stored, "entry")} stored, ${expired} had expired, ${countOf(bad, "line")} left out`,

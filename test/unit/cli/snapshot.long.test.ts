@@ -42,6 +42,24 @@ describe("ringhold snapshot", () => {
     expect(refused.stdout).toContain("start it with --data");
   });
 
+  test("import says how many entries were evicted when the file does not fit", async () => {
+    const small = await startNode({ listen: "127.0.0.1:0", memory: "16mb" });
+    onTestFinished(() => small.stop());
+    const file = join(folder, "too-large.jsonl");
+    const lines = Array.from({ length: 3_000 }, (_, key) =>
+      JSON.stringify({ key: `${key}`, value: "v".repeat(8_000) }),
+    );
+    writeFileSync(file, lines.join("\n"));
+
+    const { code, stdout, stderr } = await snapshot(small, "import", file, "--json");
+
+    const { stored, evicted } = JSON.parse(stdout);
+    expect([code, stored]).toEqual([0, 3_000]);
+    expect(stderr).toContain("the cache is full, and evicted");
+    // The store goes on freeing a few segments after the last write.
+    expect((stored - evicted) / (await small.cache().size())).toBeCloseTo(1, 1);
+  });
+
   test("export and import carry keys, values, times to live and tags", async () => {
     const file = join(folder, "entries.jsonl");
     const cache = node.cache();
