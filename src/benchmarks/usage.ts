@@ -35,7 +35,9 @@ export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
   --keys N             number of keys (default 1000000)   --value-bytes N    size of a value (default 100)
   --nodes N            initial node count (default 3)     --replicas N       copies of each key (default 3)
   --rate R             calls a second (default 2000)      --quiet-seconds S  pause around each step (default 8)
-  --steps A,B          add, remove, kill (SIGKILL; Ringhold only); default add,remove
+  --steps A,B          add, remove, and for Ringhold kill (SIGKILL) and restart; default add,remove
+  --full SIZE          gives each node this much memory and snapshots, pins the keys, and keeps the cache
+                       full with others (Ringhold only)
   --only NAME          ringhold, redis (moves key by key) or valkey-atomic (atomic slot migration)
   --svg FILE           where the chart goes (default rebalance.svg; "" for none)
   --json               prints the results as JSON

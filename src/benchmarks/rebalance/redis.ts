@@ -31,7 +31,9 @@ export interface RedisOptions extends SubjectOptions {
 export function whyRedisUnavailable({
   nodes,
   isAtomic,
-}: Pick<RedisOptions, "nodes" | "isAtomic">): string | undefined {
+  fullBytes,
+}: Pick<RedisOptions, "nodes" | "isAtomic" | "fullBytes">): string | undefined {
+  if (fullBytes !== undefined) return "--full is only for Ringhold";
   if (nodes < MASTERS_MIN) return `a Redis Cluster has at least ${MASTERS_MIN} masters, --nodes is ${nodes}`;
   const program = findRedis();
   if (program === undefined) return NO_REDIS;
@@ -92,7 +94,7 @@ class RedisSubject implements Subject {
 
   can(step: Step): boolean {
     // Without replicas a killed master's keys are lost, so there is no recovery to measure.
-    return step !== "kill";
+    return step === "add" || step === "remove";
   }
 
   async take(step: Step): Promise<Moved> {

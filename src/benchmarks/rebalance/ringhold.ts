@@ -1,6 +1,7 @@
 // Runs the rebalance benchmark on Ringhold, using a local cluster of real processes. Each node's status says
 // how much data it has copied. The expected amount is computed by comparing the old and the new hash ring.
 
+import { join } from "node:path";
 import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";
@@ -12,6 +13,7 @@ import { LocalCluster } from "../../local/local-cluster.ts";
 import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
 import { type TemporaryFolder, temporaryFolder } from "../leftovers.ts";
+import { Filler } from "./filler.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
 /** Time until a dead node is evicted: less than the default 60 s, so that the benchmark need not wait. */
@@ -22,10 +24,12 @@ const POLL_MS = 50;
 
 export async function startRinghold(options: SubjectOptions): Promise<Subject> {
   const folder = temporaryFolder("ringhold-rebalance-");
+  const isFull = options.fullBytes !== undefined;
   const nodeArguments = [
-    ...["--replicas", String(options.copies), "--dead-grace", `${DEAD_GRACE_MS}ms`, "--memory", "1gb"],
-    ...["--log-level", "warn"],
+    ...["--replicas", String(options.copies), "--dead-grace", `${DEAD_GRACE_MS}ms`],
+    ...["--memory", isFull ? `${options.fullBytes}b` : "1gb", "--log-level", "warn"],
   ];
+  let cache: Cache | undefined;
   let cluster: LocalCluster | undefined;
   try {
     cluster = await LocalCluster.start({
@@ -33,11 +37,15 @@ export async function startRinghold(options: SubjectOptions): Promise<Subject> {
       nodes: options.nodes,
       basePort: 0,
       nodeArguments,
+      ...(isFull && { dataDirectory: join(folder.path, "data") }),
     });
     await cluster.untilSafe();
-    const cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
-    return new RingholdSubject({ cluster, cache, options, folder });
+    cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
+    const filler = isFull ? new Filler(cache, options) : undefined;
+    await filler?.start();
+    return new RingholdSubject({ cluster, cache, options, folder, filler });
   } catch (error) {
+    await cache?.close();
     await cluster?.stop();
     folder.remove();
     throw error;
@@ -49,7 +57,11 @@ interface Parts {
   readonly cache: Cache;
   readonly options: SubjectOptions;
   readonly folder: TemporaryFolder;
+  readonly filler: Filler | undefined;
 }
+
+/** A step that was taken. `sinceMs` is when data began to move. */
+type Taken = Pick<Moved, "node" | "startMs"> & { readonly sinceMs: number };
 
 class RingholdSubject implements Subject {
   readonly name = "Ringhold";
@@ -61,9 +73,10 @@ class RingholdSubject implements Subject {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.target = parts.cache;
+    // An evicted key could not be told from a lost one.
+    this.target = parts.filler === undefined ? parts.cache : parts.cache.view("p:", { pinned: true });
     this.copies = parts.options.copies;
-    this.description = `Ringhold, Node ${process.version}, ${this.copies} copies, quorum writes`;
+    this.description = `Ringhold, Node ${process.version}, ${this.copies} copies, quorum writes${parts.filler === undefined ? "" : ", full, with snapshots"}`;
   }
 
   can(_step: Step): boolean {
@@ -74,12 +87,16 @@ class RingholdSubject implements Subject {
     const before = await this.#statuses();
     const ringBefore = await ringOf(before);
     const counts = new Map([...before].map(([name, { copied }]) => [name, copied]));
-    const { node, startMs, sinceMs } = step === "add" ? await this.#add() : await this.#removeNewest(step);
+    const keys = this.#parts.filler === undefined ? this.#parts.options.keys : await this.#parts.cache.size();
+    const { node, startMs, sinceMs } = await (step === "add" || step === "restart"
+      ? this.#start(step)
+      : this.#removeNewest(step));
+    if (step === "restart") counts.delete(node);
     await this.#parts.cluster.untilSafe({ timeoutMs: SAFE_TIMEOUT_MS });
     const moveMs = performance.now() - sinceMs;
     const after = await this.#statuses();
     const ringAfter = await ringOf(after);
-    const all = this.#parts.options.keys * Math.min(this.copies, ringAfter.members.length);
+    const all = keys * Math.min(this.copies, ringAfter.members.length);
     let [keysMoved, bytesMoved] = [0, 0];
     for (const [name, { copied }] of after) {
       keysMoved += copied.entriesTotal - (counts.get(name)?.entriesTotal ?? 0);
@@ -90,25 +107,31 @@ class RingholdSubject implements Subject {
     return { node, startMs, moveMs, keysMoved, bytesMoved, keysPlanned, keysIdeal };
   }
 
-  async #add(): Promise<{ node: string; startMs: number; sinceMs: number }> {
+  /** Starts a new node, or stops the newest and starts it again. */
+  async #start(step: "add" | "restart"): Promise<Taken> {
     const { cluster } = this.#parts;
-    const known = new Set(cluster.nodes().map(({ name }) => name));
+    const name = step === "add" ? cluster.nextName() : cluster.runningNodes().at(-1)!.name; // `checkSteps` leaves one
     const beginMs = performance.now();
-    const added = cluster.add();
-    // Start timing the rebalance when the new node first answers, so that process start-up is not included.
+    if (step === "restart") await cluster.stopNode(name);
+    const started = step === "add" ? cluster.add() : cluster.restart(name);
+    // Start timing the move when the node first answers, so that start-up and snapshots are not included.
     const isAnswering = async (): Promise<boolean> => {
-      const node = cluster.nodes().find(({ name }) => !known.has(name));
+      const node = cluster.nodes().find((each) => each.name === name);
       return node !== undefined && fetchNodeStatus(node.address).then(Boolean, () => false);
     };
-    const answering = waitFor(isAnswering, { what: "the new process to answer", intervalMs: POLL_MS });
-    await Promise.race([answering, added]);
+    const answering = waitFor(isAnswering, {
+      what: "the new process to answer",
+      intervalMs: POLL_MS,
+      timeoutMs: SAFE_TIMEOUT_MS,
+    });
+    await Promise.race([answering, started]);
     const sinceMs = performance.now();
-    const { name } = await added;
+    await started;
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /** Removes the newest node, gracefully or by SIGKILL. The returned `sinceMs` is when rebalancing began. */
-  async #removeNewest(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
+  /** Removes the newest node, gracefully or by SIGKILL. */
+  async #removeNewest(step: "remove" | "kill"): Promise<Taken> {
     const { cluster } = this.#parts;
     const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;
     const beginMs = performance.now();
@@ -151,7 +174,8 @@ class RingholdSubject implements Subject {
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;
-    const { cache, cluster, folder } = this.#parts;
+    const { cache, cluster, folder, filler } = this.#parts;
+    filler?.stop();
     await cache.close();
     await cluster.stop();
     folder.remove();

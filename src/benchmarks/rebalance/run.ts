@@ -19,6 +19,7 @@ import { oneOf, parsePositiveInteger, parseReplicas, parseSecondsAsMs, parseSize
 import { endingWithThisProcess } from "../leftovers.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
+import { checkSteps } from "./check-steps.ts";
 import { withProgress } from "./progress.ts";
 import { startRedis, whyRedisUnavailable } from "./redis.ts";
 import { isClean, renderMoves, renderPhases, renderVerdicts } from "./report.ts";
@@ -120,7 +121,7 @@ async function runSubject(name: SubjectName, settings: Settings): Promise<Subjec
     tell(`${subject.name}: ${settings.nodes} nodes ready (${subject.description})`);
     const steps = settings.steps.filter((step) => subject.can(step));
     if (steps.length < settings.steps.length)
-      tell(`${subject.name}: skipping the kill step, which needs replicas`);
+      tell(`${subject.name}: skipping the steps kill and restart, which need replicas`);
     return await runScenario(subject, { ...settings, steps, onProgress: tell });
   } finally {
     process.off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);
@@ -150,13 +151,14 @@ function readSettings(args: readonly string[]): Settings | undefined {
     rate: { type: "string", default: "2000" },
     steps: { type: "string", default: "add,remove" },
     "quiet-seconds": { type: "string", default: "8" },
+    full: { type: "string" },
     only: { type: "string", default: SUBJECTS.join(",") },
     svg: { type: "string", default: "rebalance.svg" },
     json: { type: "boolean", default: false },
   } as const;
   try {
     const { values } = parseArgs({ args: [...args], options });
-    return {
+    const settings: Settings = {
       keys: parsePositiveInteger("keys", values.keys),
       valueBytes: parseSize("value-bytes", values["value-bytes"]),
       nodes: parsePositiveInteger("nodes", values.nodes),
@@ -168,7 +170,10 @@ function readSettings(args: readonly string[]): Settings | undefined {
       svgFile: values.svg,
       isJson: values.json,
       callTimeoutMs: 5_000,
+      fullBytes: values.full === undefined ? undefined : parseSize("full", values.full),
     };
+    checkSteps(settings);
+    return settings;
   } catch (error) {
     tell(error instanceof Error ? error.message : String(error));
     return undefined;

@@ -10,10 +10,15 @@ export interface SubjectOptions {
   /** Replication factor: `--replicas` for Ringhold; for Redis Cluster, the replicas per master plus one. */
   readonly copies: number;
   readonly callTimeoutMs: number;
+  /** If set, each node has this much memory and snapshots, and the cache is kept full. Ringhold only. */
+  readonly fullBytes?: number | undefined;
 }
 
-/** The steps of a scenario. `kill` sends a node SIGKILL and waits until its data is re-replicated. */
-export const STEPS = ["add", "remove", "kill"] as const;
+/**
+ * The steps of a scenario. `kill` sends a node SIGKILL and waits until its data is re-replicated. `restart`
+ * stops a node gracefully and starts it again.
+ */
+export const STEPS = ["add", "remove", "kill", "restart"] as const;
 export type Step = (typeof STEPS)[number];
 
 /** The data moved by one step (adding, removing or killing a node), and how long the move took. */
@@ -40,7 +45,7 @@ export interface Subject {
   /** The replication factor. */
   readonly copies: number;
   readonly target: LoadTarget;
-  /** Whether this system can run the benchmark step. Redis Cluster without replicas cannot run `kill`. */
+  /** Whether this system can run the benchmark step. Redis Cluster without replicas cannot lose a node. */
   can(step: Step): boolean;
   /** Adds, removes or kills a node, and resolves when rebalancing has finished. */
   take(step: Step): Promise<Moved>;

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { svgChart, terminalChart } from "../../../src/benchmarks/rebalance/chart.ts";
+import { checkSteps } from "../../../src/benchmarks/rebalance/check-steps.ts";
 import {
   disturbances,
   isClean,
@@ -125,4 +126,15 @@ describe("The charts", () => {
     const opened = svg.match(/<(text|svg)\b/g)?.length;
     expect(svg.match(/<\/(text|svg)>/g)).toHaveLength(opened!);
   });
+});
+
+test.each([
+  [{ nodes: 5, steps: ["kill", "kill"] }, "too many kills", { nodes: 7 }],
+  [{ nodes: 2, steps: ["remove", "restart"] }, "would restart the only node", { nodes: 3 }],
+  [{ nodes: 3, steps: ["restart"], fullBytes: 2 ** 28 }, "--full must be over", { keys: 100_000 }],
+] as const)("checkSteps refuses %j with '%s', but not with %j", (given, message, remedy) => {
+  const options = { keys: 1_000_000, valueBytes: 100, copies: 3, ...given };
+
+  expect(() => checkSteps(options)).toThrow(message);
+  expect(() => checkSteps({ ...options, ...remedy })).not.toThrow();
 });
