@@ -72,11 +72,21 @@ export class SegmentReclaimer {
   #isEvicting = false;
   /** How many segments in a row were evicted from the small queue. */
   #smallTurns = 0;
+  /** For this many more segments, compaction takes smaller gaps, however little of the log is dead. */
+  #extraCompactions = 0;
 
   constructor(recordTable: RecordTable, handlers: ReclaimerHandlers) {
     this.#recordTable = recordTable;
     this.#pool = recordTable.log.pool;
     this.#handlers = handlers;
+  }
+
+  /**
+   * Slots that move away leave a gap in every segment, and the last tenth of the memory would stay unused.
+   * Unlike the gaps of overwrites, these do not recur, so they are worth one pass.
+   */
+  slotDropped(): void {
+    this.#extraCompactions = this.#pool.inUse;
   }
 
   /** Compacts or evicts about `cost` bytes. Stops early once `freeGoal` segments are free. */
@@ -109,7 +119,7 @@ export class SegmentReclaimer {
   /** Picks the next segment to empty. */
   #choose(mustEvict: boolean): boolean {
     return (
-      (!mustEvict && this.#maybeCompact(GAIN_MIN)) ||
+      (!mustEvict && this.#maybeCompact(this.#extraCompactions > 0 ? GAIN_MIN / 2 : GAIN_MIN)) ||
       this.#maybeEvict() ||
       this.#maybeCompact(0.01) ||
       this.#maybeDropTombstones()
@@ -152,6 +162,7 @@ export class SegmentReclaimer {
   #begin(segment: number, isEvicting: boolean): boolean {
     const { log } = this.#recordTable;
     log.close(segment);
+    this.#extraCompactions = Math.max(0, this.#extraCompactions - 1);
     this.#victim = segment;
     this.#birth = log.birthOf(segment);
     this.#offset = FIRST_OFFSET;

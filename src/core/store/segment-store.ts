@@ -693,6 +693,7 @@ export class SegmentStore implements Store {
 
   drop(slot: Slot): void {
     this.#foundSlot = NO_SLOT;
+    if (this.count(slot) > 0) this.#reclaimer.slotDropped();
     this.#removeAll(slot);
     this.#recordTable.ledger.resetFloors(slot);
   }

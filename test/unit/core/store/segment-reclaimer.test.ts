@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import { allSlots } from "../../../../src/base/ids.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
 import { T0, TEST_HASHES, value } from "../../../support/contract/store-contract.ts";
 
@@ -91,4 +92,19 @@ describe("SegmentStore's eviction", () => {
       expect(application.held(used)).toBe(used.keys.length);
     },
   );
+});
+
+test.each([4, 10])("a full store has room for one slot in %i again after it has dropped them", (every) => {
+  const store = new SegmentStore({ bytesMax: 8 * BYTES_MAX }, TEST_HASHES);
+  for (let index = 1; index < 40_000; index++)
+    store.merge(slotOfKey(`${index}`), value(`${index}`, index, { value: new Uint8Array(200) }), T0);
+  const held = store.stats().entries;
+  const slots = allSlots().filter((slot) => slot % every === 0);
+  const moved = slots.flatMap((slot) => [...store.entries(slot)]);
+
+  for (const slot of slots) store.drop(slot);
+  store.sweep(T0, 100_000);
+  for (const entry of moved) store.merge(slotOfKey(entry.key), entry, T0, { cold: true });
+
+  expect(store.stats().entries / held).toBeGreaterThan(0.98);
 });
