@@ -110,7 +110,7 @@ class RingholdSubject implements Subject {
   /** Starts a new node, or stops the newest and starts it again. */
   async #start(step: "add" | "restart"): Promise<Taken> {
     const { cluster } = this.#parts;
-    const name = step === "add" ? cluster.nextName() : cluster.runningNodes().at(-1)!.name; // `checkSteps` leaves one
+    const name = step === "add" ? cluster.nextName() : cluster.runningNodes().at(-1)!.name; // one is left
     const beginMs = performance.now();
     if (step === "restart") await cluster.stopNode(name);
     const started = step === "add" ? cluster.add() : cluster.restart(name);
