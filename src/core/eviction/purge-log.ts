@@ -23,6 +23,11 @@ function keyIdOf(slot: number, hash: number): number {
   return (hash >>> 0) * SLOT_COUNT + slot;
 }
 
+/** By hash, not by slot: under one hash tag, a lookup would scan the whole log. */
+function bucketOf(hash: number): number {
+  return hash & (SLOT_COUNT - 1);
+}
+
 /** A circular buffer of purged versions, with sequence numbers from 1 in purge order. */
 export class PurgeLog {
   // Allocating these arrays at full size is cheap: the OS provides memory only when a page is first written.
@@ -34,9 +39,9 @@ export class PurgeLog {
   /** For each logged eviction: a bit mask of the peers that have not confirmed it. */
   readonly #unconfirmedMasks = new Uint16Array(PURGES_MAX);
   readonly #confirmedMs = new Float64Array(PURGES_MAX);
-  /** For each logged eviction: the sequence number of the previous one in its hash slot (a linked list). */
+  /** For each logged eviction: the sequence number of the previous one in its bucket (a linked list). */
   readonly #previous = new Float64Array(PURGES_MAX);
-  readonly #lastOfSlot = new Float64Array(SLOT_COUNT);
+  readonly #lastOfBucket = new Float64Array(SLOT_COUNT);
   readonly #unconfirmedFloors = new Map<MemberId, Map<Slot, number>>();
   /** For each peer: the hash slots with an eviction that left the full log before the peer confirmed it. */
   #overflowed = new Map<MemberId, Set<Slot>>();
@@ -72,8 +77,8 @@ export class PurgeLog {
     this.#peers[at] = peers;
     this.#unconfirmedMasks[at] = (1 << peers.length) - 1;
     this.#confirmedMs[at] = Number.NEGATIVE_INFINITY;
-    this.#previous[at] = this.#lastOfSlot[slot]!;
-    this.#lastOfSlot[slot] = this.#end++;
+    this.#previous[at] = this.#lastOfBucket[bucketOf(hash)]!;
+    this.#lastOfBucket[bucketOf(hash)] = this.#end++;
     if (dropped !== undefined) {
       const { expiresAt, format, opClient, opSeq, opAttempt } = dropped;
       const tombstone = { version, origin, expiresAt, format, opClient, opSeq, opAttempt };
@@ -137,13 +142,13 @@ export class PurgeLog {
     if (this.#unconfirmedMasks[at] === 0) this.#forgetTombstone(at);
   }
 
-  /** The newest evicted version logged for this key hash. Scans the log entries of the hash slot. */
+  /** The newest evicted version logged for this key hash. */
   newestOf(slot: Slot, hash: number): EntryVersion | undefined {
     const start = this.#start;
     let newest: EntryVersion | undefined;
-    for (let number = this.#lastOfSlot[slot]!; number >= start; ) {
+    for (let number = this.#lastOfBucket[bucketOf(hash)]!; number >= start; ) {
       const at = (number - 1) % PURGES_MAX;
-      const purged = this.#hashes[at] === hash ? this.at(number) : undefined;
+      const purged = this.#hashes[at] === hash && this.#slots[at] === slot ? this.at(number) : undefined;
       if (purged !== undefined && (newest === undefined || compareVersions(purged, newest) > 0))
         newest = purged;
       number = this.#previous[at]!;
