@@ -19,7 +19,7 @@ import {
   RECORDS_MARKER,
   STRUCTURES_MAX,
 } from "./msgpack-record-format.ts";
-import { addProperty, assemble, type Properties, SHAPE_NAMES_MAX, type Shape, Shapes } from "./shapes.ts";
+import { addProperty, assemble, type Properties, type Shape, Shapes } from "./shapes.ts";
 import { isAscii, readShortText } from "./short-text.ts";
 import { readTimestamp, TIMESTAMP } from "./timestamps.ts";
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
@@ -178,7 +178,7 @@ export class FastMsgpackDecoder {
     if (!this.#mayOpen(depth)) return NOT_PLAIN;
     if (count === 0) return {};
     const shapes = this.#shapes;
-    if (count > SHAPE_NAMES_MAX) return this.#dictionary({}, this.#name(), count, depth, shapes.empty);
+    if (!shapes.admits(count)) return this.#dictionary({}, this.#name(), count, depth, shapes.empty);
     const start = this.#reserve(count);
     let shape = shapes.empty;
     let next = outer.inner;
@@ -198,7 +198,7 @@ export class FastMsgpackDecoder {
       next = shape.next;
     }
     this.#top = start;
-    return shapes.create(shape, this.#stack, start);
+    return shapes.use(shape)?.(this.#stack, start) ?? assemble(shape, this.#stack, start);
   }
 
   /** Adds `count` properties to an object whose shape is not remembered. The first name has been read. */
@@ -223,8 +223,9 @@ export class FastMsgpackDecoder {
     const structure = this.#structures?.[id - FIRST_ID];
     if (structure === undefined || !this.#mayOpen(depth)) return NOT_PLAIN;
     const { names, shape } = structure;
-    const object: Properties | undefined = shape === undefined ? {} : undefined;
-    const start = this.#reserve(shape?.count ?? 0);
+    const construct = shape && this.#shapes.use(shape);
+    const object: Properties | undefined = construct === undefined ? {} : undefined;
+    const start = this.#reserve(construct === undefined ? 0 : names.length);
     for (let index = 0; index < names.length; index++) {
       const value = this.#value(depth + 1, this.#shapes.empty);
       if (typeof value === "symbol") return NOT_PLAIN;
@@ -232,7 +233,7 @@ export class FastMsgpackDecoder {
       else addProperty(object, names[index]!, value);
     }
     this.#top = start;
-    return shape === undefined ? object : this.#shapes.create(shape, this.#stack, start);
+    return construct === undefined ? object : construct(this.#stack, start);
   }
 
   /** Reserves `count` places on `#stack`, and returns the index of the first. */

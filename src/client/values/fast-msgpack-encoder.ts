@@ -137,40 +137,40 @@ export class FastMsgpackEncoder {
     let at = writeMapHeader(this.#view, start, names.length);
     // Once `for in` has met an object with integer names, V8 runs it slower for all.
     if (names.length > SHAPE_NAMES_MAX || startsWithDigit(names[0]!))
-      return this.#dictionary(object, names, at, depth, this.#shapes.empty);
+      return this.#dictionary(object, names, at, depth);
+    let isInTrie = this.#shapes.admits(names.length);
     let shape = this.#shapes.empty;
     let next = outer.inner;
     let index = 0;
     for (const name in object) {
-      if (name !== names[index]) return FAILED;
-      if (next === undefined || next.name !== name) next = this.#shapes.extended(shape, name, outer);
-      if (next === undefined) return this.#dictionary(object, names.slice(index), at, depth, shape);
-      shape = next;
-      if (!this.#reserve(at)) return FAILED;
-      at = this.#value(object[name], writeLastName(this.#view, at, shape), depth, shape);
-      if (at === FAILED) return FAILED;
+      if (name !== names[index] || !this.#reserve(at)) return FAILED;
+      if (isInTrie && (next === undefined || next.name !== name))
+        next = this.#shapes.extended(shape, name, outer);
+      if (isInTrie && next !== undefined) {
+        shape = next;
+        at = writeLastName(this.#view, at, shape);
+      } else {
+        isInTrie = false;
+        at = name === "__proto__" ? FAILED : this.#text(name, at);
+      }
+      if (at !== FAILED) at = this.#value(object[name], at, depth, shape);
+      // Any further names are inherited.
+      if (at === FAILED || ++index === names.length) break;
       next = shape.next;
-      index++;
     }
-    shape.isUsed = true;
+    if (isInTrie) shape.isUsed = true;
     return index === names.length ? at : FAILED;
   }
 
-  /** Writes properties whose names are not remembered. */
-  #dictionary(
-    object: Properties,
-    names: readonly string[],
-    start: number,
-    depth: number,
-    outer: Shape,
-  ): number {
+  /** Writes the properties of an object whose names are data. */
+  #dictionary(object: Properties, names: readonly string[], start: number, depth: number): number {
     let at = start;
     for (let index = 0; index < names.length && at !== FAILED; index++) {
       const name = names[index]!;
       const value = object[name];
       if (name === "__proto__" || (value === undefined && !(name in object))) return FAILED;
       at = this.#text(name, at);
-      if (at !== FAILED) at = this.#value(value, at, depth, outer);
+      if (at !== FAILED) at = this.#value(value, at, depth, this.#shapes.empty);
     }
     return at;
   }
@@ -182,8 +182,9 @@ export class FastMsgpackEncoder {
     for (const name in object) {
       if (at === FAILED || name !== names[index++]) return FAILED;
       at = this.#value(object[name], at, depth, outer);
+      if (index === names.length) return at;
     }
-    return index === names.length ? at : FAILED;
+    return FAILED;
   }
 
   /** Writes an object's header in record format: the ID of its property names, and the names if new. */

@@ -8,6 +8,8 @@
 //    those that are no longer used make room for others.
 // 3. Stored names are untrusted. Code is compiled only for a recurring shape whose names are all short ASCII
 //    identifiers. No shape has the name `__proto__`.
+// 4. While predictions often fail, as for rows with optional columns, the trie costs more than it saves. Most
+//    objects then skip it, and the others show when it pays again.
 
 import { codeUnitAt } from "../../base/text/code-units.ts";
 import { interned } from "../../base/text/string-interning.ts";
@@ -16,13 +18,23 @@ import { isWellFormed, needsExtension } from "./validate-value.ts";
 
 /** The most names in a shape. V8 keeps an object literal with more as a hash table. */
 export const SHAPE_NAMES_MAX = 127;
-/** Room for some hundred kinds of rows, in about 4 MB. Objects of further shapes are handled name by name. */
+/** Some hundred kinds of rows, in about 2.5 MB. Objects of further shapes are handled name by name. */
 export const SHAPES_MAX = 8_192;
 /**
- * The most names in all compiled constructors, which then take about 3 MB. Shapes share their first names,
+ * The most names in all compiled constructors, which then take about 1.5 MB. Shapes share their first names,
  * but constructors do not. Objects of further shapes are assembled.
  */
-export const COMPILED_NAMES_MAX = 8_192;
+export const COMPILED_NAMES_MAX = 4_096;
+/** A constructor itself takes as much memory as this many of its names. */
+const CONSTRUCTOR_NAMES = 6;
+/** A wrong prediction costs as much time as this many right ones save. */
+const MISS_COST = 6;
+/** Likewise if the name is not remembered: the object has then followed the trie in vain. */
+const UNKNOWN_COST = 32;
+/** Above this debt, objects skip the trie. It allows for some irregular objects in a regular value. */
+const DEBT_MAX = 1_024;
+/** What a skipped object repays. */
+const SKIP_CREDIT = 0.25;
 /** How often a name must follow a shape to be added to it. */
 const SIGHTINGS_MIN = 4;
 /** The most names whose sightings are counted. At the limit, counting starts again. */
@@ -50,7 +62,8 @@ export interface Shape {
   readonly doubles: readonly number[];
   /** A hash of all names. */
   readonly hash: number;
-  children: Map<string, Shape> | undefined;
+  /** Most shapes have one child, for which a map would double their memory. */
+  children: Map<string, Shape> | Shape | undefined;
   /** A prediction: the child that was used last. */
   next: Shape | undefined;
   /** A prediction: the first name of the last object that was the value of this property, or within it. */
@@ -70,9 +83,19 @@ export class Shapes {
   #refusals = 0;
   #compiledNames = 0;
   #mayCompile = true;
+  /** The cost of recent wrong predictions, less the savings of right ones (invariant 4). */
+  #debt = 0;
 
   get size(): number {
     return this.#all.length;
+  }
+
+  /** Whether the next object, which has `count` names, should follow the trie. */
+  admits(count: number): boolean {
+    if (count > SHAPE_NAMES_MAX) return false;
+    const isPaying = this.#debt <= DEBT_MAX;
+    this.#debt = Math.max(0, this.#debt - (isPaying ? count : SKIP_CREDIT));
+    return isPaying;
   }
 
   /**
@@ -80,19 +103,21 @@ export class Shapes {
    * @param outer The property that contains the object.
    */
   extended(shape: Shape, name: string, outer: Shape): Shape | undefined {
-    const child = shape.children?.get(name) ?? this.#maybeAdd(shape, name);
+    const child = childOf(shape, name) ?? this.#maybeAdd(shape, name);
+    if (shape.next !== undefined && shape.next !== child && this.#debt <= DEBT_MAX)
+      this.#debt += child === undefined ? UNKNOWN_COST : MISS_COST;
     if (child === undefined) return undefined;
     if (shape === this.empty) outer.inner = child;
     else shape.next = child;
     return child;
   }
 
-  /** Creates an object of this shape, whose property values are `values[start]` and those after it. */
-  create(shape: Shape, values: readonly unknown[], start: number): Properties {
+  /** Notes one more object of this shape, and returns the shape's constructor if it has one. */
+  use(shape: Shape): Constructor | undefined {
     shape.isUsed = true;
-    if (shape.construct !== undefined) return shape.construct(values, start);
-    if (++shape.assembledCount === ASSEMBLED_MAX) shape.construct = this.#compile(shape);
-    return assemble(shape, values, start);
+    if (shape.construct === undefined && ++shape.assembledCount === ASSEMBLED_MAX)
+      shape.construct = this.#compile(shape);
+    return shape.construct;
   }
 
   #maybeAdd(parent: Shape, name: string): Shape | undefined {
@@ -105,8 +130,7 @@ export class Shapes {
     }
     if (!isWellFormed(name) || needsExtension(name)) return undefined;
     const shape = newShape(parent, interned(name), hash);
-    parent.children ??= new Map();
-    parent.children.set(shape.name, shape);
+    addChild(parent, shape);
     this.#all.push(shape);
     return shape;
   }
@@ -123,26 +147,26 @@ export class Shapes {
     this.#compiledNames = 0;
     for (const shape of this.#all) {
       if (shape.construct === undefined) continue;
-      if (shape.isUsed) this.#compiledNames += shape.count;
+      if (shape.isUsed) this.#compiledNames += shape.count + CONSTRUCTOR_NAMES;
       else [shape.construct, shape.assembledCount] = [undefined, 0];
     }
-    for (const { parent, name, isUsed } of this.#all.toReversed()) {
-      // Only the empty shape has no parent.
-      if (isUsed) parent!.isUsed = true;
-      else parent!.children?.delete(name);
-    }
+    // Only the empty shape has no parent.
+    for (const { parent, isUsed } of this.#all.toReversed()) if (isUsed) parent!.isUsed = true;
     this.#all = this.#all.filter(({ isUsed }) => isUsed);
     // A prediction would keep a dropped shape in use.
     for (const shape of [this.empty, ...this.#all]) {
       shape.isUsed = false;
       shape.next = undefined;
       shape.inner = undefined;
+      shape.children = undefined;
+      if (shape.parent !== undefined) addChild(shape.parent, shape);
     }
     this.#refusals = 0;
   }
 
   #compile(shape: Shape): Constructor | undefined {
-    if (this.#compiledNames + shape.count > COMPILED_NAMES_MAX) {
+    const compiledNames = this.#compiledNames + shape.count + CONSTRUCTOR_NAMES;
+    if (compiledNames > COMPILED_NAMES_MAX) {
       shape.assembledCount = 0;
       if (++this.#refusals === REFUSALS_MAX) this.#sweep();
       return undefined;
@@ -150,7 +174,7 @@ export class Shapes {
     const names = namesOf(shape);
     if (!this.#mayCompile || !names.every((name) => IDENTIFIER.test(name))) return undefined;
     const properties = names.map((name, index) => `${name}: values[start + ${index}]`);
-    this.#compiledNames += shape.count;
+    this.#compiledNames = compiledNames;
     try {
       return new Function("values", "start", `return { ${properties.join(", ")} };`) as Constructor;
     } catch {
@@ -161,7 +185,7 @@ export class Shapes {
   }
 }
 
-/** As {@link Shapes.create}, one property at a time. Recursion ends at `SHAPE_NAMES_MAX`. */
+/** Does the work of a shape's constructor, one property at a time. Recursion ends at `SHAPE_NAMES_MAX`. */
 export function assemble(shape: Shape, values: readonly unknown[], start: number): Properties {
   if (shape.parent === undefined) return {};
   const object = assemble(shape.parent, values, start);
@@ -183,6 +207,18 @@ export function addProperty(object: Properties, name: string, value: unknown): v
 export function startsWithDigit(name: string): boolean {
   const first = codeUnitAt(name, 0);
   return first >= 0x30 && first <= 0x39;
+}
+
+function childOf({ children }: Shape, name: string): Shape | undefined {
+  if (children instanceof Map) return children.get(name);
+  return children?.name === name ? children : undefined;
+}
+
+function addChild(parent: Shape, child: Shape): void {
+  const { children } = parent;
+  if (children === undefined) parent.children = child;
+  else if (children instanceof Map) children.set(child.name, child);
+  else parent.children = new Map([children, child].map((each) => [each.name, each]));
 }
 
 function hashOf(parent: Shape, name: string): number {
@@ -210,8 +246,9 @@ function newShape(parent: Shape | undefined, name: string, hash: number): Shape 
     count: parent === undefined ? 0 : parent.count + 1,
     name,
     size,
-    words,
-    doubles,
+    // A copy has no spare capacity.
+    words: words.slice(),
+    doubles: doubles.slice(),
     hash,
     children: undefined,
     next: undefined,

@@ -12,7 +12,7 @@ import { FastMsgpackEncoder } from "../../../../src/client/values/fast-msgpack-e
 import { packGeneral } from "../../../../src/client/values/full-msgpack-codec.ts";
 import { COMPILED_NAMES_MAX, SHAPES_MAX, Shapes } from "../../../../src/client/values/shapes.ts";
 import { findSurrogate } from "../../../../src/client/values/wtf8.ts";
-import { budget } from "../../../support/budget.ts";
+import { budget, IS_QUICK_TIER } from "../../../support/budget.ts";
 import { mutate } from "../../../support/fuzz/mutate.ts";
 import { heapBytes } from "../../../support/heap-bytes.ts";
 import { plainValue, wide } from "./arbitraries.ts";
@@ -81,6 +81,12 @@ describe("The one-pass codec", () => {
 
     expect(JSON.stringify(roundTrip(rows))).toBe(JSON.stringify(rows));
     expect(JSON.stringify(roundTrip(rows, true))).toBe(JSON.stringify(rows));
+  });
+
+  test.each([false, true])("omits inherited names in one pass, with records: %s", (useRecords) => {
+    const row: unknown = Object.assign(Object.create({ inherited: 1 }), { own: 2 });
+
+    expect(newCodec().roundTrip(times(9, row), useRecords)).toStrictEqual(times(9, { own: 2 }));
   });
 
   test("does not complete a truncated value with the bytes of the previous one", () => {
@@ -170,7 +176,7 @@ describe("Shapes", () => {
 
   test("compiles a bounded number of names for rows with optional columns, and others once those are unused", () => {
     const { roundTrip, reader } = newCodec();
-    const columns = Object.fromEntries(Array.from({ length: 31 }, (_, index) => [`column${index}`, 1]));
+    const columns = Object.fromEntries(Array.from({ length: 25 }, (_, index) => [`column${index}`, 1]));
     const late = packGeneral(times(1_000, { late: 1 }));
     const bodies = watchCompiling();
 
@@ -179,6 +185,40 @@ describe("Shapes", () => {
     for (let left = 2_200; left > 0; left--) reader.read(late);
 
     expect(bodies.at(-1)).toContain("late");
+  });
+
+  test.each([1, 20])(
+    "retains under 4 MB after many kinds of rows with %i columns",
+    { skip: IS_QUICK_TIER },
+    (count) => {
+      const rows = Array.from({ length: 8_000 / count }, (_, kind) =>
+        packGeneral(
+          Object.fromEntries(Array.from({ length: count }, (_, at) => [`column_${kind}_${at}`, 1])),
+        ),
+      );
+      const readers = [new FastMsgpackDecoder()];
+      for (const row of rows) for (let left = 330; left > 0; left--) readers[0]!.read(row);
+
+      const keptBytes = heapBytes();
+      readers.pop();
+
+      expect(keptBytes - heapBytes()).toBeLessThan(4 * 2 ** 20);
+    },
+  );
+
+  test("is skipped by most rows with random optional columns, and serves regular rows after them", () => {
+    const { shapes, roundTrip } = newCodec();
+    const rows = fc
+      .sample(fc.subarray([..."abcdefghijkl"]), { numRuns: 5_000, seed: 1, unbiased: true })
+      .map((names) => Object.fromEntries(names.map((name) => [name, name])));
+    const lookups = vi.spyOn(shapes, "extended");
+    const bodies = watchCompiling();
+
+    expect(JSON.stringify(roundTrip(rows))).toBe(JSON.stringify(rows));
+    roundTrip(times(OFTEN, { id: 1, regular: 2 }));
+
+    expect(lookups.mock.calls.length).toBeLessThan(rows.length / 2);
+    expect(bodies).toEqual([expect.stringContaining("regular")]);
   });
 
   test("keeps the shapes in use, and learns new ones, while more than its limit come and go", () => {
