@@ -14,18 +14,28 @@ const RESOLVER_OPTIONS = { timeout: 5_000, tries: 1 };
 export async function isLookupPrompt(name: string): Promise<boolean> {
   const hosts = (await linesOf("/etc/hosts")).flat();
   if (name === "localhost" || hosts.includes(name.toLowerCase())) return true;
-  const settings = await linesOf("/etc/resolv.conf");
-  const [, ...suffixes] = settings.findLast(([word]) => word === "search" || word === "domain") ?? [];
-  const names = [name, ...suffixes.map((suffix) => `${name}.${suffix}`)];
+  const names = searchList(name, await linesOf("/etc/resolv.conf"));
   const resolver = new dns.promises.Resolver(RESOLVER_OPTIONS);
   let isPrompt = true;
   const timer = setTimeout(() => {
     isPrompt = false;
     resolver.cancel();
   }, PROMPT_MS);
-  await Promise.allSettled(names.flatMap((each) => [resolver.resolve4(each), resolver.resolve6(each)]));
+  const queries = names.map((each) => Promise.allSettled([resolver.resolve4(each), resolver.resolve6(each)]));
+  // The system stops at the first name with an address, so a silent domain after that one delays nothing.
+  for (const query of queries) if ((await query).some(({ status }) => status === "fulfilled")) break;
   clearTimeout(timer);
+  resolver.cancel();
   return isPrompt;
+}
+
+/** The names that the system's resolver tries, in its order: see resolv.conf(5). */
+function searchList(name: string, settings: readonly (readonly string[])[]): readonly string[] {
+  if (name.endsWith(".")) return [name];
+  const [, ...suffixes] = settings.findLast(([word]) => word === "search" || word === "domain") ?? [];
+  const ndots = settings.flat().findLast((word) => word.startsWith("ndots:")) ?? "ndots:1";
+  const names = suffixes.map((suffix) => `${name}.${suffix}`);
+  return name.split(".").length > Number(ndots.split(":")[1]) ? [name, ...names] : [...names, name];
 }
 
 /** Returns the words of each line, without comments. A missing file has none. */
