@@ -1,6 +1,7 @@
 // Adapts the embedding program's logger. Loggers differ in the order of their arguments and in their levels.
 
 import type { NodeLogger } from "./logger.ts";
+import { findWinstonOrder } from "./winston-order.ts";
 
 /** The members by which the loggers are told apart. */
 interface KnownLogger {
@@ -12,32 +13,27 @@ interface KnownLogger {
 
 const VERBOSE_LEVELS: readonly unknown[] = ["debug", "trace", "silly"];
 const BUNYAN_DEBUG = 20;
-const TEXT_PARAMETER = /^[^(]*\(\s*(?:msg|message|text)\b/;
 
 /** Calls the logger as it expects, and swallows its exceptions, which some throw on a full disk. */
 export function adaptLogger(logger: NodeLogger & KnownLogger): NodeLogger {
   const isWinston = logger.transports !== undefined;
   const losesErrors = isWinston || typeof logger.level === "function";
-  const log =
-    (level: keyof NodeLogger) =>
-    (given: object, text: string): void => {
+  const log = (level: keyof NodeLogger): NodeLogger["info"] => {
+    let isTextFirst = isWinston ? undefined : logger === console;
+    return (given, text) => {
       const facts = losesErrors ? withPlainError(given) : given;
+      const call = (textFirst: boolean): void =>
+        Reflect.apply(logger[level], logger, textFirst ? [text, facts] : [facts, text]);
       try {
-        const isTextFirst = logger === console || (isWinston && keepsWinstonOrder(logger[level]));
-        Reflect.apply(logger[level], logger, isTextFirst ? [text, facts] : [facts, text]);
+        if (isTextFirst !== undefined) call(isTextFirst);
+        // winston's methods declare no parameters, and most wrappers that swap them declare two.
+        else isTextFirst = findWinstonOrder(logger, call, { text, guess: logger[level].length < 2 });
       } catch {
         // The logger itself failed, so the error cannot be reported.
       }
     };
+  };
   return { error: log("error"), warn: log("warn"), info: log("info"), debug: log("debug") };
-}
-
-/**
- * An application may have replaced winston's methods by ones that take pino's order. Those declare parameters
- * in order to swap them. winston's own declare none, and a wrapper in its order names the message first.
- */
-function keepsWinstonOrder(method: NodeLogger["info"]): boolean {
-  return method.length === 0 || TEXT_PARAMETER.test(String(method));
 }
 
 /** Whether the logger may write debug lines. One without a level filters for itself. */

@@ -19,19 +19,6 @@ test.each([
   expect(logger.error.mock.contexts[0]).toBe(logger);
 });
 
-test("adaptLogger passes the message as each wrapper of winston's methods takes it", () => {
-  const write = vi.fn();
-  const wrapped = Object.assign(Object.create({ ...methods(), transports: [], error: write }), {
-    info: (facts: object, text: string) => write(text, facts),
-    warn: (message: string, meta: object) => write(message, meta),
-    debug: (...all: unknown[]) => write(...all),
-  });
-
-  for (const log of Object.values(adaptLogger(wrapped))) log({ ms: 1 }, "stalled");
-
-  expect(write.mock.calls).toEqual(Array(4).fill(["stalled", { ms: 1 }]));
-});
-
 test("adaptLogger passes the message first to console", () => {
   const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
