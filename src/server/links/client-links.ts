@@ -56,10 +56,11 @@ interface CurrentBatch {
   readonly handle: ClientHandle;
   readonly sinceMs: number;
   readonly requests: readonly ClientRequest[];
+  readonly firstKind: MetricLabel;
   /** The IDs of the requests in this batch that the node has already answered. */
   readonly answered: number[];
   /** Request kinds by ID, for metrics. Built on the first reply that could answer several request kinds. */
-  kinds: ReadonlyMap<number, MetricLabel> | undefined;
+  kinds: Map<number, MetricLabel> | undefined;
 }
 
 /**
@@ -75,8 +76,6 @@ export class ClientLinks {
   readonly #ports: ClientLinksPorts;
   readonly #clients = new Map<ClientHandle, Client>();
   #batch: CurrentBatch | undefined;
-  /** The metrics label for requests rejected as overloaded: the kind of the current batch's first request. */
-  #batchKind: MetricLabel = "get";
   #lastHandle = 0;
   #isDraining = false;
   #inFlightCount = 0;
@@ -159,21 +158,20 @@ export class ClientLinks {
     if (isKnown) client.link.send(message);
     else for (const failure of failuresOf(message)) client.link.send(failure);
     for (const id of message.ids) {
-      this.#settle(handle, client, id);
-      this.#ports.metrics.observe(this.#batchKind, "ERR_OVERLOADED", 0);
+      const arrival = this.#settle(handle, client, id);
+      const kind =
+        arrival === undefined && this.#batch?.handle === handle ? kindIn(this.#batch, id) : arrival?.kind;
+      this.#ports.metrics.observe(kind, "ERR_OVERLOADED", 0);
     }
   }
 
   /** Returns the kind of request, for the metrics, that an immediate reply belongs to. */
   #kindOfSyncReply(message: CountedReply, batch: CurrentBatch): MetricLabel {
-    if (message.kind === "failed") return this.#batchKind;
     const isAmbiguous =
-      message.kind === "cleared" || (message.kind === "written" && this.#batchKind === "invalidateAll");
-    if (!isAmbiguous) return METRIC_OF_REPLY.get(message.kind);
-    batch.kinds ??= new Map(
-      batch.requests.flatMap((request) => (request.kind === "ping" ? [] : [[request.id, kindOf(request)]])),
-    );
-    return batch.kinds.has(message.id) ? batch.kinds.get(message.id) : "clear";
+      message.kind === "failed" ||
+      message.kind === "cleared" ||
+      (message.kind === "written" && batch.firstKind === "invalidateAll");
+    return isAmbiguous ? kindIn(batch, message.id) : METRIC_OF_REPLY.get(message.kind);
   }
 
   #observe(message: ClientReply, kind: MetricLabel, ms: number): void {
@@ -203,9 +201,9 @@ export class ClientLinks {
     if (requests.length === 0) return;
     const sinceMs = this.#ports.nowMs();
     const waitedMs = this.#ports.waitedMs(sinceMs);
-    const batch: CurrentBatch = { handle, sinceMs, requests, answered: [], kinds: undefined };
+    const firstKind = kindOf(requests[0]!);
+    const batch: CurrentBatch = { handle, sinceMs, requests, firstKind, answered: [], kinds: undefined };
     this.#batch = batch;
-    this.#batchKind = kindOf(requests[0]!);
     for (const request of requests) if (request.kind === "get") this.#ports.metrics.hotKeys.read(request.key);
     const { inFlightCount } = client;
     if (inFlightCount > 0 && inFlightCount + requests.length > CONNECTION_PENDING_MAX)
@@ -313,4 +311,13 @@ const METRIC_OF_REPLY = new Map(
 function kindOf(request: ClientRequest): MetricLabel {
   if (request.kind === "ping") return "get";
   return REQUEST_KINDS[request.kind === "proxy" ? request.request.kind : request.kind].metric;
+}
+
+function kindIn(batch: CurrentBatch, id: number): MetricLabel {
+  if (batch.kinds === undefined) {
+    batch.kinds = new Map();
+    for (const request of batch.requests)
+      if (request.kind !== "ping") batch.kinds.set(request.id, kindOf(request));
+  }
+  return batch.kinds.get(id);
 }

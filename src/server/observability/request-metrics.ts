@@ -12,6 +12,31 @@ const KINDS = [...new Set(Object.values(REQUEST_KINDS).flatMap(({ metric }) => m
 /** Requests that wait for another client to release a lock or load a value, and so are slow by design. */
 const WAITING: ReadonlySet<string> = new Set(["claim", "await"]);
 const OUTCOMES: readonly RequestOutcome[] = ["ok", ...ERROR_CODES];
+/** A request of any kind can end so. */
+const COMMON_OUTCOMES: readonly RequestOutcome[] = ["ok", "ERR_CLOSED", "ERR_FORBIDDEN", "ERR_OVERLOADED"];
+const OUTAGE = ["ERR_NO_QUORUM", "ERR_TIMEOUT"] as const;
+/** The further errors with which a node answers each kind. The remaining codes arise in the client. */
+const ERRORS_BY_KIND: Readonly<Record<string, readonly RequestOutcome[]>> = {
+  get: OUTAGE,
+  write: [
+    ...OUTAGE,
+    "ERR_TOO_LARGE",
+    "ERR_PROTOCOL",
+    "ERR_NOT_A_NUMBER",
+    "ERR_UNSUPPORTED",
+    "ERR_CONFLICT",
+    "ERR_FULL",
+    "ERR_WRONG_TYPE",
+  ],
+  scan: [...OUTAGE, "ERR_UNREACHABLE"],
+  count: [...OUTAGE, "ERR_UNREACHABLE"],
+  clear: OUTAGE,
+  invalidateAll: [...OUTAGE, "ERR_UNSUPPORTED"],
+  post: ["ERR_NO_QUORUM", "ERR_TOO_LARGE", "ERR_UNSUPPORTED"],
+  claim: ["ERR_NO_QUORUM"],
+  command: ["ERR_CONFLICT"],
+  snapshot: ["ERR_UNSUPPORTED"],
+};
 /** Upper bounds of the latency buckets: from a local read to a write that waited until its deadline. */
 export const BUCKETS_MS = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000,
@@ -79,12 +104,14 @@ export class RequestMetrics {
     return { calls, errors: calls - fine, hits: this.#hits, misses: this.#misses, times };
   }
 
-  /** Writes the request metrics for every kind and outcome, so that Prometheus sees a first error. */
+  /** Writes the request metrics for every possible outcome, so that Prometheus sees a first error. */
   write(writer: MetricWriter, options?: MetricsOptions): void {
     writer.metric("ringhold_requests_total", "counter", "Client requests answered, by kind and outcome");
     for (const [kind, { outcomes }] of this.#kinds) {
       for (const [index, outcome] of OUTCOMES.entries()) {
-        writer.sample("ringhold_requests_total", { kind, outcome }, outcomes[index]!);
+        const count = outcomes[index]!;
+        if (count > 0 || COMMON_OUTCOMES.includes(outcome) || ERRORS_BY_KIND[kind]?.includes(outcome))
+          writer.sample("ringhold_requests_total", { kind, outcome }, count);
       }
     }
     writer.metric("ringhold_reads_total", "counter", "Client reads answered, by hit or miss");

@@ -153,6 +153,27 @@ describe("ClientLinks", () => {
     expect(counted.map(([, kind]) => kind)).toEqual(["release", "invalidateAll"]);
   });
 
+  test("counts an error under the kind of its own request in a mixed batch", () => {
+    const { clients, core, open, page } = setUp();
+    const link = open();
+    const failure = {
+      kind: "failed",
+      code: "ERR_TIMEOUT",
+      message: "",
+      applied: "no",
+      elsewhere: false,
+    } as const;
+    core.feed = () => {
+      clients.reply(1, { ...failure, id: 1 }, 0);
+      clients.reply(1, { kind: "overloaded", ids: [2], retryAfterMs: 1 }, 0);
+    };
+
+    link.receive({ kind: "confirm", id: 0, upTo: 1, lacking: [], namedBefore: 0 }, get(1), get(2));
+
+    expect(page()).toContain('{kind="get",outcome="ERR_TIMEOUT"} 1\n');
+    expect(page()).toContain('{kind="get",outcome="ERR_OVERLOADED"} 1\n');
+  });
+
   test("counts a fast-path write once, and refuses one with another client's ID", () => {
     const { clients, inputs, open, page } = setUp();
     const entry = {
@@ -247,6 +268,7 @@ describe("ClientLinks", () => {
   test("sends one overloaded reply to a client that supports it, and separate failures to others", () => {
     const { clients, open, page } = setUp();
     const links = [open(["overloaded"]), open()];
+    for (const link of links) link.receive(get(4), get(5));
 
     for (const client of [1, 2])
       clients.reply(client, { kind: "overloaded", ids: [4, 5], retryAfterMs: 40 }, 0);

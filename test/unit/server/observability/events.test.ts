@@ -182,6 +182,15 @@ describe("metricsPage", () => {
     expect(seriesOf(metricsPage(parts, aStatus(), shell))).toEqual(seriesOf(before));
   });
 
+  test("omits an error that a kind of request cannot have, unless it was counted", () => {
+    const parts = { events: new EventRecorder(recordingLogger().logger), requests: new RequestMetrics() };
+    expect(metricsPage(parts, aStatus(), shell)).not.toMatch(/ERR_INVALID_OPTION|"get",outcome="ERR_FULL"/);
+
+    parts.requests.observe("get", "ERR_FULL", 1);
+
+    expect(metricsPage(parts, aStatus(), shell)).toContain('{kind="get",outcome="ERR_FULL"} 1');
+  });
+
   test("includes status, connection and process metrics", () => {
     const events = new EventRecorder(recordingLogger().logger);
     const page = metricsPage({ events, requests: new RequestMetrics() }, aStatus({ isSafe: false }), shell);
