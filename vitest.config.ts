@@ -84,7 +84,12 @@ export default defineConfig(({ mode }) => ({
     // One more than CI has cores, because many tests wait for sockets and timers.
     maxWorkers: 3,
     runner: "./test/support/runner.ts",
-    setupFiles: ["./test/support/equal-bytes.ts", "./test/support/patience.ts", "./test/support/seed.ts"],
+    setupFiles: [
+      "./test/support/equal-bytes.ts",
+      "./test/support/invariants.ts",
+      "./test/support/patience.ts",
+      "./test/support/seed.ts",
+    ],
     // Against tests that hang. The longest takes half a minute, and three times that on a busy machine.
     testTimeout: 180_000,
     hookTimeout: 180_000,

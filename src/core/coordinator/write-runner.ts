@@ -24,7 +24,7 @@ import { maybeWriteBlind } from "../write/blind-write.ts";
 import type { RunningWrite } from "../write/in-flight-writes.ts";
 import { KeyQueues } from "../write/key-queues.ts";
 import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
-import { mayBeDone } from "../write/paxos-proposer.ts";
+import { mayBeDone } from "../write/proposed-batch.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { FORGOTTEN, failure, TOO_LATE, type WriteResult } from "../write/write-result.ts";
 

@@ -11,6 +11,7 @@
 // lower than the ballot, so the majority now rejects it. A caller that asks about an operation learns whether
 // it was applied (`detect-applied-retry.ts`).
 
+import { assertNever } from "../../base/assert.ts";
 import { mix32 } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
@@ -44,6 +45,7 @@ import {
   wasApplied,
 } from "./detect-applied-retry.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
+import { judgePromises, type PromiseFindings, type PromiseVerdict } from "./judge-promises.ts";
 import type { RetryOutcome } from "./outcome-from-histories.ts";
 import { PurgeAwareRead } from "./purge-aware-read.ts";
 import { type Answer, holdersOf, type ReadRoundResult, type ReadRoundSuccess } from "./read-round.ts";
@@ -104,6 +106,13 @@ export interface PreparePlan {
   readonly wantsOutline?: boolean;
 }
 
+/** A version that replicas have promised. It can store one entry. */
+export interface Ballot {
+  readonly version: number;
+  /** When the promises expire. */
+  readonly untilMs: number;
+}
+
 export type PrepareResult =
   | {
       readonly status: "ok";
@@ -111,10 +120,8 @@ export type PrepareResult =
       readonly entry: Entry | undefined;
       /** The client writes that make up the entry, if it is the result of a batch. */
       readonly operations: readonly DecidedOperation[];
-      /** The ballot for the caller's write; 0 if the prepare phase used the ballot to write `entry` back. */
-      readonly version: number;
-      /** When the replicas' Paxos promises for the ballot expire. */
-      readonly untilMs: number;
+      /** For the caller's write; `undefined` if the prepare phase has used it to write `entry` back. */
+      readonly ballot: Ballot | undefined;
       /** For each retried write that the caller asked about, whether it was already applied. */
       readonly retryOutcomes: readonly RetryOutcome[];
       /** The version of the latest clear of the slot that any of the replicas reported; 0 for none. */
@@ -134,7 +141,7 @@ type Found = Pick<PrepareSuccess, "entry" | "operations" | "retryOutcomes">;
  * once, by the deadline. All ring members must have the capability `EXACT`.
  *
  * The caller may store one write under the ballot. That takes a `WriteRound` with `basis: "promised"` and a
- * deadline no later than the result's `untilMs`. A write that is rejected or late may still have been stored.
+ * deadline no later than the ballot's `untilMs`. A write that is rejected or late may still have been stored.
  * To find out, the caller must run a new prepare phase with that write in `asked`.
  */
 export class PaxosPreparePhase implements Task, WriteRoundOwner {
@@ -239,7 +246,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
   }
 
   #consider(result: ReadRoundSuccess, askedAll: boolean, now: Now): void {
-    const { answers, isComplete } = result;
+    const { answers } = result;
     for (const { reply } of answers) this.#cleared = Math.max(this.#cleared, reply.clearedVersion);
     const newest = this.#newestOf(result);
     if (this.#mayBeOutline(newest) && !holdsValue(this.#context.store, this.#plan.slot, newest)) {
@@ -247,43 +254,87 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
       this.#promise(now, askedAll);
       return;
     }
-    const { view, transactions } = this.#context;
     if (this.#tries > 1)
-      for (const intent of overtakenIntents(newest, answers)) transactions.abort(intent, now);
-    const list = view.ring?.preferenceList(this.#plan.slot) ?? [];
-    const replicas = list.length;
-    const holders = newest === undefined ? [] : holdersOf(newest, answers);
-    const isHeld = holders.length >= majorityOf(replicas);
-    const isUnchecked = !view.allSupport(PURGES);
-    const isForgotten = isUnchecked && newest !== undefined && !isHeld && mayBeForgotten(newest, answers);
-    const operations = this.#operationsIn(newest, answers);
-    const { asked, unasked = [] } = this.#plan;
-    this.#isRetriedElsewhere ||= isAnyStoredElsewhere(unasked, answers);
+      for (const intent of overtakenIntents(newest, answers)) this.#context.transactions.abort(intent, now);
+    this.#isRetriedElsewhere ||= isAnyStoredElsewhere(this.#plan.unasked ?? [], answers);
     const retryOutcomes = this.#retryOutcomesOf(result);
-    const isDivided = isForgotten || retryOutcomes.includes("cannotTell");
-    const open =
-      asked?.isPlain === true && retryOutcomes[0] === "cannotTell" ? asked.operations[0] : undefined;
+    const found = { entry: newest, operations: this.#operationsIn(newest, answers), retryOutcomes };
+    this.#isWitnessLost = this.#willStayUnknown(found, answers, now);
+    this.#carryOut(judgePromises(this.#findingsOf(found, result, askedAll)), found, now);
+  }
+
+  #findingsOf(found: Found, { answers, isComplete }: ReadRoundSuccess, askedAll: boolean): PromiseFindings {
+    const { view } = this.#context;
+    const { entry, retryOutcomes } = found;
+    const list = this.#replicas();
+    const first = list[0]!; // a majority of the replicas has answered
+    const ofFirst = answers.find(({ member }) => member === first)?.reply;
+    const hasEntry = entry !== undefined;
+    const holders = hasEntry ? holdersOf(entry, answers).map(({ member }) => member) : [];
+    const isRejected = this.#needsNewVersion || entry?.version === this.#plan.rejectedVersion;
+    return {
+      hasEntry,
+      isOnMajority: holders.length >= majorityOf(list.length),
+      mayBeEvicted: hasEntry && !view.allSupport(PURGES) && mayBeForgotten(entry, answers),
+      isAnyToAsk: !askedAll && !isComplete && list.filter((id) => view.isUsable(id)).length > answers.length,
+      replacesRetry: hasEntry && this.#isPlainRetryOpen(found) && isReplaced(entry, answers, list.length),
+      // An invalidation has the version of the removed value, below that of a proposal which built on it.
+      needsNewVersion: isRejected || isInvalidation(entry) || this.#dead.size > 0,
+      mayFirstLack:
+        ofFirst === undefined ? retryOutcomes.some(wasApplied) : ofFirst.counts && !holders.includes(first),
+      canHintFirst: !view.isUsable(first) && holders.includes(view.self),
+    };
+  }
+
+  /** Every verdict after the first two implies an entry. */
+  #carryOut(verdict: PromiseVerdict, found: Found, now: Now): void {
+    const { entry, operations, retryOutcomes } = found;
+    const { key, slot, asked } = this.#plan;
+    switch (verdict) {
+      case "askAll":
+        this.#promise(now, true);
+        break;
+      case "reportAbsent":
+        this.#agreed({ entry: undefined, operations: [], retryOutcomes }, now);
+        break;
+      case "writeBackWithRetry":
+        this.#storeAgain(entry!, [{ ...asked!.operations[0]!, number: 0 }], retryOutcomes.with(0, []), now);
+        break;
+      case "writeBack":
+        this.#storeAgain(entry!, operations, retryOutcomes, now);
+        break;
+      case "hintAndReport":
+        this.#context.hints.add(this.#replicas()[0]!, { key, slot, version: entry!.version }, now);
+        this.#agreed(found, now);
+        break;
+      case "report":
+        this.#agreed(found, now);
+        break;
+      default:
+        assertNever(verdict);
+    }
+  }
+
+  #replicas(): readonly MemberId[] {
+    return this.#context.view.ring?.preferenceList(this.#plan.slot) ?? [];
+  }
+
+  #isPlainRetryOpen({ retryOutcomes }: Found): boolean {
+    return this.#plan.asked?.isPlain === true && retryOutcomes[0] === "cannotTell";
+  }
+
+  /** Whether the outcome of a retry is unknown, and the records that could tell have died with a process. */
+  #willStayUnknown(found: Found, answers: readonly Answer[], now: Now): boolean {
+    if (!found.retryOutcomes.includes("cannotTell") || !this.#isOfThisRing()) return false;
     // A later write can still settle a plain write whose version a coordinator chose (`isReplaced`).
-    const wasAboveHeld = answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
-    const mayBeReplaced =
-      open !== undefined &&
-      now.monoMs - (asked?.begunAt ?? BEGUN_UNKNOWN) < LATER_WRITE_MS_MAX &&
-      wasAboveHeld;
-    this.#isWitnessLost =
-      isDivided && this.#isOfThisRing() && !mayBeReplaced && this.#haveOthersEnded(list, answers);
-    mark("unknown outcome given up", this.#isWitnessLost && open !== undefined && wasAboveHeld);
-    const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
-    // An invalidation has the version of the removed value, below that of a proposal which built on it.
-    const needsNewVersion =
-      this.#needsNewVersion || newest?.version === this.#plan.rejectedVersion || isInvalidation(newest);
-    if (isForgotten && isAnyToAsk && !askedAll) this.#promise(now, true);
-    else if (newest === undefined || isForgotten)
-      this.#agreed({ entry: undefined, operations: [], retryOutcomes }, now);
-    else if (open !== undefined && isReplaced(newest, answers, replicas))
-      this.#storeAgain(newest, [{ ...open, number: 0 }], [[], ...retryOutcomes.slice(1)], now);
-    else if (isHeld && !needsNewVersion && this.#dead.size === 0)
-      this.#agreeWithFirst({ entry: newest, operations, retryOutcomes }, answers, now);
-    else this.#storeAgain(newest, operations, retryOutcomes, now);
+    const isReplaceable =
+      this.#isPlainRetryOpen(found) &&
+      answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
+    const ageMs = now.monoMs - this.#plan.asked!.begunAt; // only asked writes have outcomes
+    if (isReplaceable && ageMs < LATER_WRITE_MS_MAX) return false;
+    const isLost = this.#haveOthersEnded(this.#replicas(), answers);
+    mark("unknown outcome given up", isLost && isReplaceable);
+    return isLost;
   }
 
   #newestOf({ newest, answers }: ReadRoundSuccess): Entry | undefined {
@@ -318,28 +369,6 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     return asked.operations.map((each, index) => retryOutcomeOf(each, index, result, context));
   }
 
-  /**
-   * Reports an entry that a majority holds, once the first replica cannot answer reads without it. A retry
-   * that was already applied is acknowledged next, and no replication round follows that would reach that
-   * replica.
-   */
-  #agreeWithFirst(found: Found & { readonly entry: Entry }, answers: readonly Answer[], now: Now): void {
-    const { view, hints } = this.#context;
-    const { key, slot } = this.#plan;
-    const first = view.ring!.ownerOf(slot); // a majority of the ring's replicas has answered
-    const holders = holdersOf(found.entry, answers).map(({ member }) => member);
-    const reply = answers.find(({ member }) => member === first)?.reply;
-    const mayLack =
-      reply === undefined ? found.retryOutcomes.some(wasApplied) : reply.counts && !holders.includes(first);
-    if (mayLack && (view.isUsable(first) || !holders.includes(view.self))) {
-      this.#storeAgain(found.entry, found.operations, found.retryOutcomes, now);
-      return;
-    }
-    // An unreachable replica fetches its hints before it answers alone.
-    if (mayLack) hints.add(first, { key, slot, version: found.entry.version }, now);
-    this.#agreed(found, now);
-  }
-
   /** Whether some replicas could not say what they stored, and the processes of all those have ended. */
   #haveOthersEnded(list: readonly MemberId[], answers: readonly Answer[]): boolean {
     const { view, isRefusing } = this.#context;
@@ -363,7 +392,10 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
   }
 
   #agreed({ entry, operations, retryOutcomes }: Found, now: Now): void {
-    this.#succeed({ entry, operations, retryOutcomes, version: this.#version, untilMs: this.#untilMs }, now);
+    this.#succeed(
+      { entry, operations, retryOutcomes, ballot: { version: this.#version, untilMs: this.#untilMs } },
+      now,
+    );
   }
 
   /**
@@ -395,7 +427,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
   acknowledged(now: Now): void {
     const { entry, operations, retryOutcomes } = this.#again!; // set before the write-back began
     this.#writeBack = undefined;
-    this.#succeed({ entry, operations, retryOutcomes, version: 0, untilMs: 0 }, now);
+    this.#succeed({ entry, operations, retryOutcomes, ballot: undefined }, now);
   }
 
   #succeed(

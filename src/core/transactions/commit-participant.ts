@@ -43,6 +43,7 @@ import {
 import type { Now } from "../state-machine.ts";
 import { invalidatedEntryOf, isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
+import { judgeIntent } from "./judge-intent.ts";
 
 /**
  * How long a key's first replica waits before it aborts an undecided transaction. The second replica waits
@@ -195,7 +196,11 @@ export class CommitParticipant implements PreparedValues {
 
   /** The store keeps a write intent while one of its two values is valid. */
   #unlessInvalidated(entry: Entry): Entry {
-    return this.#parts.store.cutoffOf(entry, 0) > 0 ? invalidatedEntryOf(entry) : entry;
+    return this.#isInvalidated(entry) ? invalidatedEntryOf(entry) : entry;
+  }
+
+  #isInvalidated(entry: Entry): boolean {
+    return this.#parts.store.cutoffOf(entry, 0) > 0;
   }
 
   /** Finds what a reader sees for a write intent: the old or new value; `undefined` if that is unknown. */
@@ -208,16 +213,20 @@ export class CommitParticipant implements PreparedValues {
       if (isInvalidated) this.end(prepared.record, outcome === "committed", [entry.key], at);
       then(visible && { entry: visible, isInvalidated }, at);
     };
-    this.#readRecordOrLost(prepared, now, (outcome, at, cleared = 0) => {
-      // The intent's version comes from another clock than the record's, and may be the higher one.
-      const isRecordCleared = cleared >= Math.min(entry.version, stampOf(prepared.preparedMs));
+    this.readRecord(prepared.record, now, (record, at, cleared = 0) => {
       const before = { ...entry, ...prepared.before };
-      const isValid = (each: Entry): boolean => this.#unlessInvalidated(each) === each;
+      const verdict = judgeIntent({
+        record,
+        mayBeExpired: this.#isLost(prepared.preparedMs, at),
+        // The intent's version comes from another clock than the record's, and may be the higher one.
+        mayBeCleared: cleared >= Math.min(entry.version, stampOf(prepared.preparedMs)),
+        isInvalidated: [before, { ...entry, ...prepared.after }].some((each) => this.#isInvalidated(each)),
+      });
       const untilMs = at.monoMs + this.#parts.requestMsMax;
-      if (outcome !== undefined) decided(outcome === "unknown" ? undefined : outcome, at);
-      else if (isRecordCleared) then(undefined, at);
-      else if ([before, { ...entry, ...prepared.after }].every(isValid)) then({ entry: before }, at);
-      else this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
+      if (verdict === "undecided") then({ entry: before }, at);
+      else if (verdict === "mustAbort")
+        this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
+      else decided(verdict === "unknown" ? undefined : verdict, at);
     });
   }
 
@@ -291,17 +300,6 @@ export class CommitParticipant implements PreparedValues {
       else then(reply.value[0] === COMMITTED[0] ? "committed" : "aborted", at);
     };
     this.#parts.call({ kind: "get", key: record }, answered, now);
-  }
-
-  /** Looks up the transaction's outcome: "lost" if its commit record is missing and may have expired. */
-  #readRecordOrLost(
-    { record, preparedMs }: Pick<Prepared, "record" | "preparedMs">,
-    now: Now,
-    then: OnRecord,
-  ): void {
-    this.readRecord(record, now, (outcome, at, cleared) =>
-      then(outcome === undefined && this.#isLost(preparedMs, at) ? "lost" : outcome, at, cleared),
-    );
   }
 
   /** Sends the transaction's outcome to all replicas of its keys, and to members about to become replicas. */
@@ -401,8 +399,8 @@ export class CommitParticipant implements PreparedValues {
     const untilMs = now.monoMs + this.#parts.requestMsMax;
     if (!this.#isLost(open.preparedMs, now)) this.decide(record, { isCommitted: false, untilMs }, now, heard);
     else
-      this.#readRecordOrLost({ record, preparedMs: open.preparedMs }, now, (outcome, at) =>
-        heard(outcome === "unknown" ? undefined : outcome, at),
+      this.readRecord(record, now, (outcome, at) =>
+        heard(outcome === "unknown" ? undefined : (outcome ?? "lost"), at),
       );
   }
 

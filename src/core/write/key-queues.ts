@@ -16,7 +16,8 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
 import { isPreparing } from "../store/entry.ts";
 import { memberCountOf } from "./collection-edits.ts";
-import { type EarlyBallot, mayBeDone, PaxosProposer, type ProposedWrite } from "./paxos-proposer.ts";
+import { type EarlyBallot, PaxosProposer } from "./paxos-proposer.ts";
+import { mayBeDone, type ProposedWrite } from "./proposed-batch.ts";
 
 /** A batch takes no further write once its edits name this many members, so that it is applied quickly. */
 const BATCH_MEMBERS_MAX = 16_384;

@@ -3,6 +3,7 @@
 //
 // All randomness comes from generators derived from the run's seed, one per concern. Nothing reads real time.
 
+import "../../support/invariants.ts";
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { listenToMarks } from "../../../src/base/marks.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";

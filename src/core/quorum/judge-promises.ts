@@ -1,0 +1,47 @@
+// What a Paxos prepare phase (`paxos-prepare-phase.ts`) does once a majority has promised its ballot, as one
+// pure table.
+
+/** What the promises say about the newest entry that they report. */
+export interface PromiseFindings {
+  readonly hasEntry: boolean;
+  readonly isOnMajority: boolean;
+  /** Whether a replica that keeps no log of evictions lacks the key, and may have evicted a newer version. */
+  readonly mayBeEvicted: boolean;
+  /** Whether a reachable replica has not answered, and was not waited for. */
+  readonly isAnyToAsk: boolean;
+  /** Whether a retried plain write of unknown outcome can be ordered just before the entry. */
+  readonly replacesRetry: boolean;
+  /** Whether a replica rejects the entry's version, or may hold a higher one that must not win. */
+  readonly needsNewVersion: boolean;
+  /** Whether the first replica, which answers reads alone, may lack an entry that is about to be reported. */
+  readonly mayFirstLack: boolean;
+  /** Whether the first replica is unreachable, and this node holds the entry. */
+  readonly canHintFirst: boolean;
+}
+
+export type PromiseVerdict =
+  | "askAll"
+  | "reportAbsent"
+  | "writeBackWithRetry"
+  | "writeBack"
+  | "hintAndReport"
+  | "report";
+
+/** Returns the verdict of the first row that matches. */
+export function judgePromises(found: PromiseFindings): PromiseVerdict {
+  const isForgotten = found.mayBeEvicted && !found.isOnMajority;
+  // 1. The entry may be outdated, but a further replica could complete its majority.
+  if (isForgotten && found.isAnyToAsk) return "askAll";
+  // 2. There is no entry, or none that can be trusted.
+  if (isForgotten || !found.hasEntry) return "reportAbsent";
+  // 3. The retry counts as applied, which a majority must record before it is acknowledged.
+  if (found.replacesRetry) return "writeBackWithRetry";
+  // 4. The entry is not decided under its present version.
+  if (!found.isOnMajority || found.needsNewVersion) return "writeBack";
+  // 5. An unreachable first replica fetches its hints before it answers alone.
+  if (found.mayFirstLack && found.canHintFirst) return "hintAndReport";
+  // 6. No other round may follow that would reach the first replica.
+  if (found.mayFirstLack) return "writeBack";
+  // 7. The entry is decided, and the ballot is left for the caller's write.
+  return "report";
+}
