@@ -3,6 +3,7 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
+import { areInvariantsChecked, invariant } from "../../base/invariants.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { BEGUN_UNKNOWN } from "../messages/special-values.ts";
 import { wantsExpiry } from "../messages/values.ts";
@@ -97,6 +98,10 @@ export class WriteResponder {
   #answer(running: RunningWrite, written: WriteResult, now: Now): void {
     const needsLease = written.status === "ok" && running.request.write !== "async";
     const result = needsLease && !this.#requestContext.state.hasLease(now) ? LEASE_OUTLIVED : written;
+    if (areInvariantsChecked()) {
+      const { opClient, opSeq } = running.request;
+      invariant(this.#running.find(opClient, opSeq) === running, "a write to be answered once");
+    }
     this.#requestContext.pending--;
     this.#running.delete(running);
     this.#sendResult(running, result, now);

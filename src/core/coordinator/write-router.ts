@@ -33,6 +33,7 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { invariant } from "../../base/invariants.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Change } from "../messages/values.ts";
@@ -107,6 +108,7 @@ export class WriteRouter {
     if (coordinator === undefined) {
       replies.fail(replyTo, "ERR_NO_QUORUM", NO_REPLICA, { elsewhere: true });
     } else if (coordinator !== view.self) {
+      invariant(!isForwarded, "a write to be forwarded at most once");
       outbox.paths.writes.forwarded++;
       this.#parts.forwards.send(request, replyTo, coordinator, now);
     } else if (!this.#hasQuorum(request, slot)) {

@@ -14,6 +14,7 @@
 import { assertNever } from "../../base/assert.ts";
 import { mix32 } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { invariant } from "../../base/invariants.ts";
 import { mark } from "../../base/marks.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { headerOf } from "../collections/collection-format.ts";
@@ -249,6 +250,8 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     const { answers } = result;
     for (const { reply } of answers) this.#cleared = Math.max(this.#cleared, reply.clearedVersion);
     const newest = this.#newestOf(result);
+    invariant(answers.length >= majorityOf(this.#replicas().length), "promises from a majority");
+    invariant(this.#version > (newest?.version ?? 0), "a promised ballot to be above every reported entry");
     if (this.#mayBeOutline(newest) && !holdsValue(this.#context.store, this.#plan.slot, newest)) {
       this.#wantsOutline = false;
       this.#promise(now, askedAll);

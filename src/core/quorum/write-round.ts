@@ -13,6 +13,7 @@
 // versions.
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
+import { areInvariantsChecked, invariant } from "../../base/invariants.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import { MemberSet } from "../cluster/member-set.ts";
@@ -114,6 +115,8 @@ export class WriteRound implements Task {
 
   begin(entry: Entry, writeBasis: WriteBasis, now: Now): void {
     const { view, clock } = this.#context;
+    invariant(!this.#isAcknowledged, "no further round of an acknowledged write");
+    invariant(typeof writeBasis === "number" || this.#count === 0, "a ballot to store one entry");
     this.#adopt(entry);
     this.#basis = writeBasis;
     this.#count++;
@@ -354,6 +357,7 @@ export class WriteRound implements Task {
         this.#context.wake(this, this.#sentMs + FIRST_REPLICA_MS);
         return;
       }
+      if (areInvariantsChecked()) this.#checkQuorum();
       this.#acknowledge(now);
     }
     if (this.#isOver) return;
@@ -383,6 +387,13 @@ export class WriteRound implements Task {
       ? now.monoMs + askAgainMs(this.#sendRounds)
       : Math.max(now.monoMs + 1, this.#sentMs + replicaTimeoutMs);
     this.#context.wake(this, this.#isAcknowledged ? nextMs : Math.min(nextMs, this.#plan.deadlineMs));
+  }
+
+  #checkQuorum(): void {
+    const isOfReplicas = [...this.#storedInSync.values()].every((member) => this.#list.includes(member));
+    invariant(isOfReplicas, "only the key's replicas to count in its quorum");
+    invariant(this.#ringId === this.#context.view.ring?.id, "a quorum to be of the current ring");
+    invariant(!this.#isOwnDue, "a coordinator to try its own copy before it acknowledges");
   }
 
   /** A first replica that is back may have caught up before this node stored the write, and so lack it. */

@@ -14,6 +14,7 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { areInvariantsChecked, invariant } from "../../base/invariants.ts";
 import { STORED_VERSIONS_MAX } from "../messages/limits.ts";
 import type {
   Decide,
@@ -160,6 +161,7 @@ export class PaxosAcceptor {
 
   /** Makes a Paxos promise for a write that this node proposes, so that older proposals are refused here. */
   promiseSelf(slot: Slot, key: string, version: EntryVersion, now: Now): void {
+    if (areInvariantsChecked()) invariant(version.version > this.promisedOf(slot, key), "promises to rise");
     this.#parts.promises.make(slot, key, version, now.monoMs);
   }
 
@@ -174,6 +176,7 @@ export class PaxosAcceptor {
     else clock.observe(entry.version, now.wallMs);
     if (reply.status === "newer") promises.refused(entry);
     if (reply.status !== "stored") return reply;
+    if (areInvariantsChecked()) this.#replica.checkStorable(slot, entry);
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
     const { patch: bytes, baseVersion: version, baseOrigin: origin } = message;
     const merged = store.merge(

@@ -27,6 +27,7 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { areInvariantsChecked, invariant } from "../../base/invariants.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { type HybridClock, isTooFarAhead, stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -238,6 +239,7 @@ export class Replica {
     else if (request.purpose === "client") slots.flagForRepair(slot);
     if (reply.status === "newer") promises.refused(entry);
     if (reply.status !== "stored") return reply;
+    if (areInvariantsChecked()) this.checkStorable(slot, entry);
     const merged = store.merge(slot, entry, now.wallMs, request.purpose === "client" ? HOT : COLD);
     const isHeldAsFloor = merged.status === "newer" && this.#isHeldAsFloor(request, merged.heldVersion);
     if (merged.status === "full") return refused(reply, "full");
@@ -309,6 +311,16 @@ export class Replica {
       return refused(reply, "newer", Math.max(promised, held?.version ?? 0));
     }
     return reply;
+  }
+
+  /** Checks the invariants for an entry that is about to be merged into the store. */
+  checkStorable(slot: Slot, entry: Entry): void {
+    const { store, promises, operations, view } = this.#parts;
+    const held = store.head(slot, entry.key);
+    invariant(view.ring?.isReplica(slot, view.self) === true, "only a replica to store a write");
+    const isResent = operations.find(entry.opClient, entry.opSeq).version === entry.version;
+    if (isResent || (held !== undefined && compareVersions(entry, held) <= 0)) return;
+    invariant(promises.mayStore(slot, entry.key, entry), "no version to be stored below a promise");
   }
 
   /** Whether this replica's Paxos promises allow storing the entry. Always true if it is already stored. */

@@ -17,6 +17,7 @@
 // Their abort is a write of the record, so it comes to this node, which refuses it while it is preparing. If
 // this node fails, another replica of the record accepts the abort as usual.
 
+import { invariant } from "../../base/invariants.ts";
 import { BEGUN_BEFORE_START } from "../messages/special-values.ts";
 import type { TransactionItem } from "../messages/values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
@@ -209,6 +210,10 @@ export class CommitCoordinator implements Task {
 
   /** Writes the commit or abort decision. `otherwise` is the result to report if the transaction aborts. */
   #decide(isCommitted: boolean, otherwise: WriteResult, now: Now): void {
+    const isPrepared = this.#sent === this.#plan.batches.length && this.#left + this.#retries.length === 0;
+    invariant(!this.#isDeciding, "a coordinator to decide once");
+    invariant(!isCommitted || isPrepared, "every key to be prepared before a commit");
+    invariant(!isCommitted || !this.#plan.isRepeat, "a retry never to run the transaction");
     this.#isDeciding = true;
     const { record, batches, untilMs, isRepeat } = this.#plan;
     this.#parts.preparing.delete(record);

@@ -25,6 +25,7 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { invariant } from "../../base/invariants.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -354,6 +355,10 @@ export class CommitParticipant implements PreparedValues {
     const entry = store.peek(slot, key);
     if (entry?.value === undefined || readPrepared(entry.value).record !== record) return;
     const settled = settledEntry(entry, outcome);
+    invariant(
+      isSettledFrom(settled, entry),
+      "an outcome to be newer than its intent, under the same version",
+    );
     store.merge(slot, settled, now.wallMs);
     onSettled(settled, now);
   }

@@ -8,6 +8,7 @@
 // The version check keeps the `put` safe.
 
 import type { Slot } from "../../base/ids.ts";
+import { invariant } from "../../base/invariants.ts";
 import { DECIDED_OPERATIONS_MAX } from "../messages/limits.ts";
 import { CANCEL_RESERVATION_MS } from "../messages/special-values.ts";
 import { isRevision } from "../messages/values.ts";
@@ -176,6 +177,7 @@ export class KeyQueues {
     }
     queue.isBusy = true;
     const done = () => {
+      invariant(queue.isBusy, "one batch of a key to run at a time, and to end once");
       queue.isBusy = false;
       this.#due.push(key);
     };
