@@ -1,7 +1,5 @@
 import { expect, test } from "vitest";
-import { slotOfKey } from "../../src/base/hashing/hash.ts";
 import type { Cache } from "../../src/client/api/cache.ts";
-import { stampOf } from "../../src/core/cluster/hybrid-clock.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { RaceCluster } from "./races/cluster.ts";
 
@@ -19,13 +17,8 @@ test.each(Object.keys(REMOVALS))(
     const cluster = await RaceCluster.start(setting, { hashes: await loadHashes() });
     const [caller] = cluster.callers;
     const cache = caller.caches.r1;
-    const slot = slotOfKey("view:early");
     await cluster.perform(caller, () => cache.set("view:early", 1, { tags: ["tag"], write: "all" }));
-    const version = stampOf(caller.process.loop.now.wallMs + 600_000);
-    for (const { store, loop } of cluster.world.running) {
-      const entry = store!.peek(slot, "view:early");
-      if (entry !== undefined) store!.merge(slot, { ...entry, version }, loop.now.wallMs);
-    }
+    cluster.postdate("view:early");
 
     const values = await cluster.perform(caller, async () => {
       await REMOVALS[removal]!(cache);

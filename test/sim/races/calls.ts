@@ -24,6 +24,23 @@ const clearAll: SdkCall = (cache, _, { model }) => {
   return cache.clear();
 };
 
+/** Calls that only read, but may write the newest version back. */
+export const READS: Readonly<Record<string, SdkCall | undefined>> = {
+  "quorum read": (cache, own) => cache.getEntry(own, { read: "quorum" }),
+  "watch $key; unwatch": undefined,
+};
+export const WATCHED_DELETE = "watch $key; multi; del $key; exec";
+
+/** Stands in for a cache whose calls never return. */
+const NO_CACHE: Cache = new Proxy((() => {}) as never, { get: () => NO_CACHE, apply: () => NO_CACHE });
+
+export type Episode = Pick<Operands, "kind" | "prefix" | "model">;
+
+export interface PlannedCall {
+  readonly name: string;
+  readonly operands: Operands;
+}
+
 export const STARTS = ["absent", "present", "tagged", "expiring"] as const;
 export type Start = (typeof STARTS)[number];
 
@@ -31,6 +48,8 @@ export type Start = (typeof STARTS)[number];
 export interface Result {
   readonly text: string;
   readonly isFailure: boolean;
+  /** Whether a failed call says that it may have taken effect. */
+  readonly mayBeApplied?: boolean;
 }
 
 /** Every writing call for the kind. */
@@ -42,19 +61,32 @@ export function callsOf(kind: Kind): readonly string[] {
 }
 
 export function isCommand(kind: Kind, name: string): boolean {
-  return !(name in SDK_CALLS[kind]) && name !== WHOLE_CLEAR;
+  return sdkCallOf(kind, name) === undefined;
 }
 
-/** The operands of caller 0 or 1, which differ so that a lost write shows. */
-export function operandsOf(episode: Pick<Operands, "kind" | "prefix" | "model">, side: number): Operands {
+function sdkCallOf(kind: Kind, name: string): SdkCall | undefined {
+  return name === WHOLE_CLEAR ? clearAll : (SDK_CALLS[kind][name] ?? READS[name]);
+}
+
+/** Changes only the operands' model. */
+export function applyToModel({ name, operands }: PlannedCall): void {
+  const { kind, model, key } = operands;
+  if (FLUSHES.includes(name)) model.invalidate();
+  else if (name === WATCHED_DELETE) model.delete(key);
+  else if (!isCommand(kind, name)) void sdkCallOf(kind, name)!(NO_CACHE, "a", operands);
+  else if (!(name in READS)) REDIS_COMMANDS[kind][name.replace(IN_MULTI, "")]!(operands);
+}
+
+/** The operands of call 0, 1 or 2, which differ so that a lost write shows. */
+export function operandsOf(episode: Episode, side: number): Operands {
   const { kind, prefix } = episode;
-  const ttl = (side === 0 ? 10 : 30) * MINUTE_MS;
+  const ttl = [10, 30, 20][side]! * MINUTE_MS;
   const tag = `${prefix}tag`;
-  const call = side === 0 ? { ttl } : { ttl, tags: [tag] };
+  const call = side === 1 ? { ttl, tags: [tag] } : { ttl };
   const keys = { key: `${prefix}a`, other: `${prefix}b` };
   const fields = {
-    value: valueFor(kind, side + 1),
-    name: side === 0 ? "m1" : "m9",
+    value: valueFor(kind, [1, 2, 5][side]!),
+    name: ["m1", "m9", "m0"][side]!,
     ttl,
     tag,
     view: {},
@@ -70,8 +102,8 @@ function valueFor(kind: Kind, number: number): Value {
   return ["m0", "m1", `of${number}`].map((name, index) => [name, hasNumbers ? index : 0]);
 }
 
-/** Stores the entries of the start in the cluster and in the model. */
-export function prepare(cache: Cache, start: Start, operands: Operands): Promise<unknown> {
+/** Stores the entries of the start in the model, and in the cache if there is one. */
+export function prepare(start: Start, operands: Operands, cache = NO_CACHE): Promise<unknown> {
   const { kind, prefix, tag } = operands;
   const options: Record<Start, readonly Options[]> = {
     absent: [],
@@ -89,24 +121,29 @@ export function prepare(cache: Cache, start: Start, operands: Operands): Promise
 
 /** Makes the call, and applies it to the operands' model. */
 export async function perform(
-  name: string,
+  { name, operands }: PlannedCall,
   caller: Caller,
   at: Entrance,
-  operands: Operands,
 ): Promise<Result> {
   const { kind, prefix } = operands;
   const cache = name === WHOLE_CLEAR ? caller.caches[at] : caller.caches[at].view(prefix);
   const result = isCommand(kind, name)
     ? await command(name, caller.connections[at], operands)
-    : await (SDK_CALLS[kind][name] ?? clearAll)(cache, "a", operands).then(
+    : await sdkCallOf(kind, name)!(cache, "a", operands).then(
         (value) => ({ text: JSON.stringify(value, withoutTimes) ?? "done", isFailure: false }),
-        (error) => ({ text: `${error.code} ${error.message}`, isFailure: true }),
+        (error) => ({
+          text: `${error.code} ${error.message}`,
+          isFailure: true,
+          mayBeApplied: error.applied === "maybe",
+        }),
       );
   return { ...result, text: result.text.replaceAll(prefix, "") };
 }
 
 function withoutTimes(key: string, value: unknown): unknown {
-  return key === "version" || (typeof value === "number" && value > EPOCH_MS) ? undefined : value;
+  return key === "version" || key === "ttl" || (typeof value === "number" && value > EPOCH_MS)
+    ? undefined
+    : value;
 }
 
 async function command(
@@ -114,14 +151,14 @@ async function command(
   redis: Caller["connections"]["r1"],
   operands: Operands,
 ): Promise<Result> {
-  const { kind, key, model } = operands;
+  const { kind, key } = operands;
   const template = name.replace(IN_MULTI, "");
-  if (FLUSHES.includes(name)) model.invalidate();
-  else REDIS_COMMANDS[kind][template]!(operands);
+  applyToModel({ name, operands });
   const words = wordsOf(template, operands);
   const read = [kind === "text" || kind === "counter" ? "get" : "exists", key];
   const replies = await send(redis, ...(name === template ? words : [["multi"], read, ...words, ["exec"]]));
   const lines = replies.split("\r\n").filter((line) => /^(?![$*]\d|\+QUEUED|$)/.test(line));
   const isFailure = redis.isClosed || /^-(?!\d|ERR (no such key|index out))/m.test(replies);
-  return { text: (template.startsWith("spop") ? lines.sort() : lines).join(" "), isFailure };
+  const mayBeApplied = redis.isClosed || /^-TIMEOUT/m.test(replies);
+  return { text: (template.startsWith("spop") ? lines.sort() : lines).join(" "), isFailure, mayBeApplied };
 }

@@ -5,6 +5,8 @@
 import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import type { Cache } from "../../../src/client/api/cache.ts";
+import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
+import { NO_CLIENT } from "../../../src/core/messages/special-values.ts";
 import type { WriteMode } from "../../../src/core/messages/values.ts";
 import { Ring } from "../../../src/core/ring/ring.ts";
 import { RawRedis } from "../../support/raw-redis.ts";
@@ -20,6 +22,9 @@ import { World, type WorldOptions } from "../world/world.ts";
 import { Deliveries, type Interruption } from "./deliveries.ts";
 
 const DELAY_MS = 0.05;
+/** The time between two deliveries of a race. */
+const STEP_MS = 0.1;
+const SHORT_STEP_MS = 0.01;
 /** Long enough for a fresh client to connect, and for the cluster's first handover to end. */
 const START_MS = 6_000;
 /** Between the clocks of two consecutive nodes. */
@@ -27,13 +32,29 @@ const SKEW_MS = 2;
 const WAIT_MS_MAX = 60_000;
 const NEWCOMER = "n9";
 
+/** Beyond the skew that nodes allow. */
+const WRONG_MS = 2_000;
+const FUTURE_MS = 600_000;
+
+/** A node's clock is wrong; or one was, and wrote the first key, or a key that has since been cleared. */
+export const CLOCK_FAULTS = [
+  "r1 fast",
+  "r1 slow",
+  "out fast",
+  "out slow",
+  "future entry",
+  "future clear",
+] as const;
+
 export interface Setting {
   readonly write: WriteMode;
   readonly replicas: number;
   /**
    * The node with the fastest clock, which draws the highest versions: the first replica or the last node.
+   * With `none`, the clocks are equal, and most of a race takes place within one millisecond.
    */
-  readonly ahead: "r1" | "out";
+  readonly ahead: "r1" | "out" | "none";
+  readonly clock?: (typeof CLOCK_FAULTS)[number] | undefined;
   /** Decides the keys' slots. */
   readonly seed: number;
 }
@@ -41,6 +62,11 @@ export interface Setting {
 /** Where a call enters. At `r1`, an SDK client reaches all nodes; elsewhere only that node. */
 export const ENTRANCES = ["r1", "replica", "out"] as const;
 export type Entrance = (typeof ENTRANCES)[number];
+
+/** The node at an entrance of the caller with this index. */
+export function roleOf(at: Entrance, caller: number, replicas: number): string {
+  return at === "replica" ? `r${caller === 1 ? replicas : Math.min(2, replicas)}` : at;
+}
 
 export const EVENTS = ["crash r1", "crash r2", "join", "leave"] as const;
 export type RaceEvent = (typeof EVENTS)[number];
@@ -58,17 +84,45 @@ export interface ClusterOptions extends Pick<WorldOptions, "createNode" | "trace
 
 export class RaceCluster {
   readonly world: World;
-  readonly callers: readonly [Caller, Caller];
+  readonly callers: readonly [Caller, Caller, Caller];
   readonly #ports = new Map<string, SimulatedRedisPort>();
   readonly #roles = new Map<string, string>([[NEWCOMER, "new"]]);
   readonly #slot: Slot;
+  readonly #hasEqualClocks: boolean;
   #deliveries: Deliveries | undefined;
   #prefixCount = 0;
 
   static async start(setting: Setting, options: ClusterOptions): Promise<RaceCluster> {
     const cluster = new RaceCluster(setting, options);
+    const [role, error] = setting.clock?.split(" ") ?? [];
+    if (error === "fast" || error === "slow")
+      cluster.node(role!).loop.clock.jump(error === "fast" ? WRONG_MS : -WRONG_MS);
     await cluster.wait(START_MS);
+    if (setting.clock === "future clear") await cluster.#clearFutureEntry();
     return cluster;
+  }
+
+  async #clearFutureEntry(): Promise<void> {
+    const [caller] = this.callers;
+    const key = `${this.nextPrefix()}b`;
+    await this.perform(caller, () => caller.caches.r1.set(key, 1, { write: "all" }));
+    this.postdate(key);
+    await this.perform(caller, () => caller.caches.r1.clear());
+    await this.wait(START_MS);
+  }
+
+  /** Gives the key's entry the version of a clock that is far ahead. */
+  postdate(key: string): void {
+    const [slot, version] = [slotOfKey(key), stampOf(EPOCH_MS + this.world.nowMs + FUTURE_MS)];
+    for (const { store, loop } of this.world.running) {
+      const entry = store!.peek(slot, key);
+      if (entry !== undefined)
+        store!.merge(
+          slot,
+          { ...entry, value: entry.value?.slice(), version, opClient: NO_CLIENT },
+          loop.now.wallMs,
+        );
+    }
   }
 
   private constructor({ write, replicas, ahead, seed }: Setting, options: ClusterOptions) {
@@ -86,6 +140,7 @@ export class RaceCluster {
       hasDefaultReaders: false,
     });
     this.world = world;
+    this.#hasEqualClocks = ahead === "none";
     world.bootCluster(Math.max(3, replicas + 1));
     world.connections.maybeHold = (frame) => this.#deliveries?.maybeHold(frame) ?? false;
     for (const each of world.running) this.#ports.set(each.id, new SimulatedRedisPort(each, world));
@@ -98,17 +153,18 @@ export class RaceCluster {
     const ids = [...list, ...others.map(({ id }) => id)];
     for (const [rank, id] of (ahead === "r1" ? ids.reverse() : ids).entries()) {
       const { clock, now } = world.node(id).loop;
-      clock.jump(EPOCH_MS + Math.floor(world.nowMs) + rank * SKEW_MS - now.wallMs);
+      clock.jump(EPOCH_MS + Math.floor(world.nowMs) + (ahead === "none" ? 0 : rank * SKEW_MS) - now.wallMs);
     }
-    this.callers = [this.#caller("A", `r${Math.min(2, replicas)}`), this.#caller("B", `r${replicas}`)];
+    const callerAt = (index: number) => this.#caller("ABC"[index]!, roleOf("replica", index, replicas));
+    this.callers = [callerAt(0), callerAt(1), callerAt(2)];
   }
 
   #caller(name: string, replica: string): Caller {
     const process = new SimulatedApplication(name, this.world);
     const byEntrance = <T>(open: (node: NodeProcess, entrance: Entrance) => T) => ({
-      r1: open(this.#node("r1"), "r1"),
-      replica: open(this.#node(replica), "replica"),
-      out: open(this.#node("out"), "out"),
+      r1: open(this.node("r1"), "r1"),
+      replica: open(this.node(replica), "replica"),
+      out: open(this.node("out"), "out"),
     });
     const connect = ({ id }: NodeProcess) => {
       const ways = { requests: this.#carry(name, id), replies: this.#carry(id, name) };
@@ -126,7 +182,7 @@ export class RaceCluster {
     };
   }
 
-  #node(role: string): NodeProcess {
+  node(role: string): NodeProcess {
     return this.world.node([...this.#roles].find(([, each]) => each === role)![0]);
   }
 
@@ -160,8 +216,10 @@ export class RaceCluster {
    * hear of it at the step.
    */
   async hold(event?: { readonly kind: RaceEvent; readonly step: number }): Promise<Deliveries> {
+    if (this.#hasEqualClocks) await this.wait(1.5 - (this.world.nowMs % 1));
+    const stepMs = this.#hasEqualClocks ? SHORT_STEP_MS : STEP_MS;
     const begin = (interruption?: Interruption) =>
-      new Deliveries(this.world.queue, (host) => this.#roles.get(host) ?? host, interruption);
+      new Deliveries(this.world.queue, (host) => this.#roles.get(host) ?? host, { interruption, stepMs });
     if (event === undefined) this.#deliveries = begin();
     else if (event.kind.startsWith("crash"))
       this.#deliveries = begin({ step: event.step, happen: () => this.#crash(event.kind.slice(-2)) });
@@ -183,11 +241,11 @@ export class RaceCluster {
   }
 
   pause(role: string, ms: number): void {
-    this.world.pause(this.#node(role).id, ms);
+    this.world.pause(this.node(role).id, ms);
   }
 
   #leave(role: string): void {
-    const node = this.#node(role);
+    const node = this.node(role);
     const closePortAtExit = () => {
       if (node.isRunning) this.world.queue.after(100, closePortAtExit);
       else this.#ports.get(node.id)!.resetConnections();
@@ -197,7 +255,7 @@ export class RaceCluster {
   }
 
   #crash(role: string): void {
-    const { id } = this.#node(role);
+    const { id } = this.node(role);
     this.world.crash(id);
     this.#ports.get(id)!.resetConnections();
   }

@@ -5,13 +5,15 @@ import { loadHashes } from "../../../src/io/hashes.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { runCrowd } from "./crowd.ts";
 import { Explorer } from "./explorer.ts";
-import { classesOf, drawMatrix } from "./matrix.ts";
+import { classesOf, drawMatrix, drawTriples } from "./matrix.ts";
 import type { Race } from "./race.ts";
 
 const HELP = `npm run sim -- races [options]
 
   --seed N        the draw of the matrix (default 1); --seeds COUNT draws further ones
   --runs N        the most orders of one race (default 10)
+  --triples N     instead of all pairs, N races of three calls for each seed, which also draws the clocks
+  --minutes N     start no further race after this time
   --events        add a crash or a ring change to each race
   --only REGEXP   only races whose JSON matches, such as '"all".*expire'
   --share X       only this share of the races, at random
@@ -24,7 +26,16 @@ export async function exploreRaces(args: string[]): Promise<number> {
   const texts = { seed: text, seeds: text, runs: text, only: text, share: text, race: text, script: text };
   const { values } = parseArgs({
     args,
-    options: { ...texts, events: flag, classes: flag, crowd: flag, trace: flag, help: flag },
+    options: {
+      ...texts,
+      triples: text,
+      minutes: text,
+      events: flag,
+      classes: flag,
+      crowd: flag,
+      trace: flag,
+      help: flag,
+    },
   });
   if (values.help) return print(HELP);
   const seeds = Array.from(
@@ -39,11 +50,15 @@ export async function exploreRaces(args: string[]): Promise<number> {
   const classes = given === undefined ? await classesOf(explorer) : [];
   if (values.classes)
     return print(classes.map((calls) => [...new Set(calls.map(({ name }) => name))].join(", ")).join("\n\n"));
-  const drawn = seeds.flatMap((seed) => drawMatrix(classes, { seed, hasEvents: values.events === true }));
+  const draw = values.triples === undefined ? drawMatrix : drawTriples;
+  const [count, hasEvents] = [Number(values.triples), values.events === true];
+  const drawn = seeds.flatMap((seed) => draw(classes, { seed, count, hasEvents }));
+  const untilMs = performance.now() + 60_000 * Number(values.minutes ?? Number.POSITIVE_INFINITY);
   const isWanted = (race: Race) =>
     new RegExp(values.only ?? "").test(JSON.stringify(race)) && Math.random() < Number(values.share ?? 1);
   let faults = 0;
   for (const race of given === undefined ? drawn.filter(isWanted) : [given]) {
+    if (performance.now() > untilMs) break;
     const fault = await (values.script === undefined
       ? explorer.explore(race, Number(values.runs ?? 10))
       : explorer.replay(race, values.script));

@@ -9,7 +9,6 @@ import { advance } from "../virtual/runtime.ts";
 import type { HeldFrame } from "../world/connections.ts";
 import type { EventQueue } from "../world/event-queue.ts";
 
-const STEP_MS = 0.1;
 /** How long a script waits in all for frames that timers send. Longer delays may cause stale reads. */
 const WAIT_MS_MAX = 8;
 /** Beyond every timeout of a call. */
@@ -59,11 +58,17 @@ export class Deliveries {
   readonly #links = new Map<string, Waiting[]>();
   /** For each process: the deliveries that it may know of, and the caller of its last one. */
   readonly #known = new Map<string, Pick<Delivery, "causes" | "caller">>();
+  readonly #stepMs: number;
   #count = 0;
   #interruption: Interruption | undefined;
   #waitedMs = 0;
 
-  constructor(queue: EventQueue, nameOf: (host: string) => string, interruption?: Interruption) {
+  constructor(
+    queue: EventQueue,
+    nameOf: (host: string) => string,
+    { interruption, stepMs }: { readonly interruption: Interruption | undefined; readonly stepMs: number },
+  ) {
+    this.#stepMs = stepMs;
     this.#queue = queue;
     this.#nameOf = nameOf;
     this.#interruption = interruption;
@@ -92,7 +97,7 @@ export class Deliveries {
     const untilMs = this.#queue.nowMs + RACE_MS_MAX;
     let isScripted = true;
     while (this.#queue.nowMs < untilMs) {
-      await advance(this.#queue, STEP_MS);
+      await advance(this.#queue, this.#stepMs);
       const heads = this.#heads();
       const background = heads.find(({ label }) => label === "");
       const interruption = this.#interruption;
@@ -110,7 +115,7 @@ export class Deliveries {
           head.link !== slowLink && head.caller === (favourite ?? head.caller);
         const next = link ? heads.find((head) => head.link === link) : (heads.find(isPreferred) ?? heads[0]);
         if (next !== undefined) this.#deliver(next, heads);
-        else this.#waitedMs += STEP_MS;
+        else this.#waitedMs += this.#stepMs;
         isScripted &&= this.#waitedMs < WAIT_MS_MAX;
       } else if (isOver()) {
         return true;

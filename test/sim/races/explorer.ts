@@ -8,7 +8,8 @@ import { type ClusterOptions, RaceCluster } from "./cluster.ts";
 import type { Schedule } from "./deliveries.ts";
 import { judge, type Verdict } from "./judge.ts";
 import { OrderSearch } from "./orders.ts";
-import { type Race, type Run, runRace, runSerially, type SerialRun } from "./race.ts";
+import { type Race, type Run, runRace, runSerially } from "./race.ts";
+import type { Order } from "./serial-orders.ts";
 
 export interface Fault {
   readonly race: Race;
@@ -20,7 +21,7 @@ export class Explorer {
   readonly totals = { races: 0, exhausted: 0, runs: 0, orders: 0 };
   readonly excuses = new Map<string, number>();
   readonly #options: ClusterOptions;
-  readonly #serialRuns = new Map<string, readonly SerialRun[]>();
+  readonly #serialRuns = new Map<string, readonly string[]>();
   #cluster: { readonly name: string; readonly running: RaceCluster } | undefined;
 
   constructor(options: ClusterOptions) {
@@ -48,7 +49,6 @@ export class Explorer {
 
   /** Runs a script of {@link describe} on a new cluster. */
   async replay(race: Race, script: string): Promise<Fault | undefined> {
-    await this.#serialRunsOf(race);
     this.#cluster = undefined;
     const { run, verdict } = await this.#run(race, { script: script.match(/\w+ > \w+/g) ?? [] });
     return "fault" in verdict ? { race, run, fault: verdict.fault } : undefined;
@@ -67,7 +67,7 @@ export class Explorer {
       else tooShort = middle;
     }
     const calls = run.calls.map(
-      ({ result, seen }, side) => `${"AB"[side]} gets ${result.text}, and reads ${seen}`,
+      ({ result, seen }, side) => `${"ABC"[side]} gets ${result.text}, and reads ${seen}`,
     );
     return [
       `${fault}: ${JSON.stringify(race)}`,
@@ -84,7 +84,7 @@ export class Explorer {
     const run = await runRace(await this.#clusterFor(race), race, { script: [], favourite: "A" });
     const own = run.deliveries.slice(0, run.calls[0]!.returnedStep);
     // A command's name and reply do not matter, nor how many nodes get a message.
-    const isHidden = (link: string) => isCommand(race.kind, race.calls[0]) && link.includes("A");
+    const isHidden = (link: string) => isCommand(race.kind, race.calls[0]!) && link.includes("A");
     return [
       ...new Set(
         own
@@ -97,34 +97,38 @@ export class Explorer {
   }
 
   async #run(race: Race, schedule: Schedule): Promise<{ readonly run: Run; readonly verdict: Verdict }> {
-    const serial = await this.#serialRunsOf(race);
     const cluster =
       race.event === undefined ? this.#clusterFor(race) : RaceCluster.start(race, this.#options);
-    const run = await runRace(await cluster, race, schedule).catch((error) => {
-      throw error instanceof Violation
-        ? new Error(JSON.stringify({ race, schedule }), { cause: error })
-        : error;
-    });
-    const verdict = judge(race, run, serial);
+    let run: Run = { calls: [], final: ["unknown", "unknown"], deliveries: [] };
+    let verdict: Verdict;
+    try {
+      run = await runRace(await cluster, race, schedule);
+      verdict = await judge(race, run, (order) => this.#resultsOf(race, order));
+    } catch (error) {
+      if (!(error instanceof Violation)) throw error;
+      verdict = { fault: `${error.message} with ${JSON.stringify(schedule)}` };
+    }
     if ("fault" in verdict) this.#cluster = undefined;
     return { run, verdict };
   }
 
-  async #serialRunsOf(race: Race): Promise<readonly SerialRun[]> {
-    const name = JSON.stringify([race.kind, race.start, race.calls]);
-    if (!this.#serialRuns.has(name)) {
-      const cluster = await this.#clusterFor(race);
-      this.#serialRuns.set(name, [
-        await runSerially(cluster, race, [0, 1]),
-        await runSerially(cluster, race, [1, 0]),
-      ]);
-    }
+  async #resultsOf(race: Race, order: Order): Promise<readonly string[]> {
+    const name = JSON.stringify([race.kind, race.start, race.calls, order]);
+    if (!this.#serialRuns.has(name))
+      this.#serialRuns.set(name, await runSerially(await this.#clusterFor(race), race, order));
     return this.#serialRuns.get(name)!;
   }
 
   /** Reuses the last cluster if it fits. Once a second database is in use, a flush takes another path. */
   async #clusterFor(race: Race): Promise<RaceCluster> {
-    const name = String([race.write, race.replicas, race.ahead, race.seed, usesDatabases(race.calls)]);
+    const name = String([
+      race.write,
+      race.replicas,
+      race.ahead,
+      race.clock,
+      race.seed,
+      usesDatabases(race.calls),
+    ]);
     if (this.#cluster?.name !== name)
       this.#cluster = { name, running: await RaceCluster.start(race, this.#options) };
     return this.#cluster.running;

@@ -1,85 +1,99 @@
-// Judges a race: the results, both reads and the final entries must fit one serial order of the two calls.
+// Judges a race: the results, the callers' reads and the final entries must fit one serial order of the calls.
 // Every departure that the manual allows has a name, so that its uses are counted.
 
-import type { CallRecord, Race, Run, SerialRun, State } from "./race.ts";
-
-/** The calls that act on each key by itself. */
-const PER_KEY = /^(clear|invalidateTags|flush|mset )/;
-/** Calls that read first and then store on condition, so that another write makes them do nothing. */
-const YIELDING = /ifVersion|getOrSet/;
+import { isCommand, READS, WATCHED_DELETE } from "./calls.ts";
+import { roleOf } from "./cluster.ts";
+import { type CallRecord, callerOf, modelStatesOf, type Race, type Run, type State } from "./race.ts";
+import { evadesRemoval, type Order, ordersOf, splitsOf } from "./serial-orders.ts";
 
 /** Deliveries take a tenth of a millisecond, and the pauses after a conflict a few. */
 const CALL_MS_MAX = 250;
 
 export type Verdict = { readonly fault: string } | { readonly excuse: string | undefined };
 
-/** @param serial Both serial orders. */
-export function judge(race: Race, run: Run, serial: readonly SerialRun[]): Verdict {
+/** @param resultsOf Returns what each call returns in a serial order, by side. */
+export async function judge(
+  race: Race,
+  run: Run,
+  resultsOf: (order: Order) => Promise<readonly string[]>,
+): Promise<Verdict> {
   const { calls, final } = run;
   if (calls.length === 0) return { fault: "a call hangs" };
-  const failed = calls.findIndex(({ result }) => result.isFailure);
-  const excuse = failed === -1 ? undefined : failureExcuse(race, failed);
-  if (failed !== -1 && excuse === undefined) return { fault: "a call fails" };
+  const excuses = calls.flatMap(({ result }, side) =>
+    result.isFailure ? [failureExcuse(race, run, side)] : [],
+  );
+  if (excuses.includes(undefined)) return { fault: "a call fails" };
   if (race.event === undefined && calls.some(({ tookMs }) => tookMs > CALL_MS_MAX))
     return { fault: "a call waits for a timeout" };
-  const isOptional = (side: number) => calls[side]!.result.isFailure || YIELDING.test(race.calls[side]!);
-  const orders = serial.flatMap((order) => [order, ...shortened(order, isOptional)]);
-  const timely = orders.filter(
-    (order) => hasResults(order, race, calls) && isInRealTimeOrder(order, race, calls),
-  );
-  const fitting = timely.filter(({ states }) => String(states.at(-1)) === String(final));
-  if (fitting.some((order) => hasReads(order, race, calls))) return { excuse };
-  if (race.write === "async" && race.event?.kind === "crash r1")
-    return { excuse: "async writes in a failover" };
-  if (race.replicas === 1 && race.event?.kind === "crash r1") return { excuse: "the only copy is lost" };
-  if (fitting.length > 0) return { fault: "stale read" };
-  if (isSplit(race, final, orders)) return { excuse: "not atomic across keys" };
-  const isCutShort = calls.some(({ result }, side) => result.isFailure && PER_KEY.test(race.calls[side]!));
-  if (isCutShort && [0, 1].every((key) => timely.some(({ states }) => states.at(-1)![key] === final[key])))
-    return { excuse: "a failed call has changed some of its keys" };
-  if (isWriteSkew(race, final, serial)) return { excuse: "a key that a Redis transaction only reads" };
-  return { fault: "no serial order" };
-}
 
-function failureExcuse({ event, calls, write, at }: Race, side: number): string | undefined {
-  if (event?.kind.startsWith("crash") === true) {
-    const node = at[side] === "replica" ? `r${2 + side}` : at[side];
-    if (event.kind === `crash ${node}`) return "the caller's node has crashed";
-    return write === "all" ? "write all with a replica down" : "contended writes in a crash";
+  let fault = "no serial order";
+  for (const maySplit of [false, true]) {
+    for (const order of ordersOf(calls.map((_, side) => waysOf(race, run, side, maySplit)))) {
+      if (!isInRealTimeOrder(order, race, calls) || evadesRemoval(order, race.calls)) continue;
+      const states = modelStatesOf(race, order);
+      if (states === undefined || String(states.at(-1)) !== String(final)) continue;
+      if (!hasResults(order, await resultsOf(order), race, calls)) continue;
+      if (hasReads(order, states, race, calls))
+        return { excuse: maySplit ? "not atomic across keys" : excuses[0] };
+      fault = "stale read";
+    }
   }
-  if (event !== undefined && calls.every((name) => name.startsWith("flush")))
-    return "two clears in a ring change";
-  return calls.some((name) => name.startsWith("flush")) && calls.some(hasTwoKeys)
-    ? "a transaction beside a clear"
-    : undefined;
+  return isAsyncFailover(race, run) ? { excuse: "async writes lost or repeated in a failover" } : { fault };
 }
 
-function hasTwoKeys(name: string): boolean {
-  return /\$other|transaction|move/.test(name);
+function failureExcuse(race: Race, run: Run, side: number): string | undefined {
+  const { event, calls, write, at, kind } = race;
+  const mayBeApplied = run.calls[side]!.result.mayBeApplied;
+  if (event?.kind.startsWith("crash") === true) {
+    const hasOneNode = isCommand(kind, calls[side]!) || at[side] !== "r1";
+    const node = roleOf(at[side]!, callerOf(race, side), race.replicas);
+    if (hasOneNode && event.kind === `crash ${node}`) return "the caller's only node has crashed";
+    if (write === "all" && !(calls[side]! in READS)) return "write all with a replica down";
+    const isRival = (other: CallRecord, index: number) =>
+      index !== side && !(calls[index]! in READS) && other.returnedStep > run.calls[side]!.beganStep;
+    if (mayBeApplied && run.calls.some(isRival)) return "unknown outcome of contended writes in a crash";
+  }
+  if (!mayBeApplied || !calls.some((name, other) => other !== side && name.startsWith("flush")))
+    return undefined;
+  if (event !== undefined && calls[side]!.startsWith("flush")) return "two clears in a ring change";
+  return /\$other|transaction|move/.test(calls[side]!) ? "a transaction beside a clear" : undefined;
 }
 
-/** The beginnings of the order that leave out only optional calls. */
-function shortened(
-  { sides, results, states }: SerialRun,
-  isOptional: (side: number) => boolean,
-): SerialRun[] {
-  return [0, 1]
-    .filter((length) => sides.slice(length).every(isOptional))
-    .map((length) => ({ sides: sides.slice(0, length), results, states: states.slice(0, length + 1) }));
+/** The turns that the call may have taken. */
+function waysOf(race: Race, { calls }: Run, side: number, maySplit: boolean): Order[] {
+  const [name, { result }] = [race.calls[side]!, calls[side]!];
+  const splits = maySplit ? splitsOf(name, side) : [];
+  const whole = [[{ side }], ...splits];
+  if (result.isFailure)
+    return [[], ...(result.mayBeApplied ? whole : []), ...splits.map((way) => way.slice(0, 1))];
+  // These read first and then store on condition, so that another write makes them do nothing.
+  const hasYielded =
+    name === "getOrSet" ||
+    (name.includes("ifVersion") && result.text === "false") ||
+    (name === WATCHED_DELETE && result.text.endsWith("*-1"));
+  return hasYielded ? [[], ...whole] : whole;
 }
 
-function hasResults({ sides, results }: SerialRun, race: Race, calls: readonly CallRecord[]): boolean {
-  return calls.every(({ result: { text, isFailure } }, side) => {
+function hasResults(
+  order: Order,
+  results: readonly string[],
+  race: Race,
+  calls: readonly CallRecord[],
+): boolean {
+  return order.every(({ side, only }) => {
     // A load returns its own value also if another write has won.
-    if (isFailure || race.calls[side] === "getOrSet") return true;
-    return text === (sides.includes(side) ? results[side] : "false");
+    return only !== undefined || !isAwaited(race, calls, side) || calls[side]!.result.text === results[side];
   });
 }
 
-function isInRealTimeOrder({ sides }: SerialRun, race: Race, calls: readonly CallRecord[]): boolean {
-  const [first, second] = sides;
-  if (first === undefined || second === undefined || !isAwaited(race, calls, second)) return true;
-  return calls[second]!.returnedStep > calls[first]!.beganStep;
+function isInRealTimeOrder(order: Order, race: Race, calls: readonly CallRecord[]): boolean {
+  return order.every(({ side: first }, index) => {
+    // A quorum may lack an acknowledged `async` write.
+    if (race.write === "async" && race.calls[first]! in READS) return true;
+    const isOver = (side: number) =>
+      isAwaited(race, calls, side) && calls[side]!.returnedStep <= calls[first]!.beganStep;
+    return !order.slice(index).some(({ side }) => side !== first && isOver(side));
+  });
 }
 
 /** Whether the call has taken effect when it returns. */
@@ -88,41 +102,34 @@ function isAwaited(race: Race, calls: readonly CallRecord[], side: number): bool
 }
 
 /** A read must see the writes that have returned, and may see those in flight. */
-function hasReads({ sides, states }: SerialRun, race: Race, calls: readonly CallRecord[]): boolean {
+function hasReads(order: Order, states: readonly State[], race: Race, calls: readonly CallRecord[]): boolean {
   return calls.every(({ seen, returnedStep }) => {
-    const isRequired = (side: number, index: number) =>
-      isAwaited(race, calls, side) &&
-      calls[side]!.returnedStep <= returnedStep &&
-      states[index]![0] !== states[index + 1]![0];
-    return states.slice(sides.findLastIndex(isRequired) + 1).some(([entry]) => entry === seen);
+    const required = order.findLastIndex(
+      ({ side }, index) =>
+        isAwaited(race, calls, side) &&
+        calls[side]!.returnedStep <= returnedStep &&
+        states[index]![0] !== states[index + 1]![0],
+    );
+    return states.slice(required + 1).some(([entry]) => entry === seen);
   });
 }
 
-/** Whether a call that is not atomic explains the entries, each of which fits an order of its own. */
-function isSplit({ calls }: Race, final: State, orders: readonly SerialRun[]): boolean {
-  const isPerKey = calls.some((name) => PER_KEY.test(name));
-  // COPY reads one key and then writes the other, which may have changed meanwhile.
-  const isCopy = calls.some((name) => name.startsWith("copy"));
-  const areBothOnTwo = calls.every((name) => hasTwoKeys(name) || PER_KEY.test(name));
-  if (!areBothOnTwo || !(isPerKey || isCopy)) return false;
-  const isRemoval = calls.some((name) => /^(clear|invalidateTags|flush)/.test(name));
-  // A removal may pass a key before the other call writes it. But a copied value keeps its age.
-  const isCarried = calls.some((name) => /copy|rename/.test(name));
-  const mayBePassed = isRemoval && !isCarried;
-  const fits = (key: number) =>
-    orders.some(({ states }) =>
-      states.slice(mayBePassed ? 1 : -1).some((state) => state[key] === final[key]),
-    );
-  // Even an atomic copy or rename can fall between the two writes of an MSET.
-  return fits(0) && ((isCarried && !isRemoval) || fits(1));
-}
-
-/** Whether a Redis transaction and another have each changed one key, from the first value of the other. */
-function isWriteSkew({ calls }: Race, final: State, serial: readonly SerialRun[]): boolean {
-  const changesOnly = (key: number) =>
-    serial.some(
-      ({ states: [first, next] }) => next![key] === final[key] && next![1 - key] === first![1 - key],
-    );
-  const hasCommand = calls.some((name) => name.includes("$other"));
-  return hasCommand && calls.every(hasTwoKeys) && changesOnly(0) && changesOnly(1);
+/**
+ * Whether lost or repeated writes explain every entry that was seen. That can befall only a call that began
+ * before the crash, and never a removal, which waits for a quorum.
+ */
+function isAsyncFailover(race: Race, run: Run): boolean {
+  const { write, event } = race;
+  if (write !== "async" || event?.kind !== "crash r1") return false;
+  const ways = run.calls.map(({ beganStep }, side) => {
+    const isAtRisk = beganStep <= event.step && !/^(clear|invalidateTags|flush)/.test(race.calls[side]!);
+    const halves = splitsOf(race.calls[side]!, side).map((way) => way.slice(0, 1));
+    return [...waysOf(race, run, side, true), ...(isAtRisk ? [[], [{ side }, { side }], ...halves] : [])];
+  });
+  const histories = [...ordersOf(ways)].map((order) => modelStatesOf(race, order) ?? []);
+  const entries = new Set(histories.flat().map(([entry]) => entry));
+  return (
+    histories.some((states) => String(states.at(-1)) === String(run.final)) &&
+    run.calls.every(({ seen }) => entries.has(seen))
+  );
 }

@@ -6,13 +6,27 @@ import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { WRITE_MODES } from "../../../src/core/messages/values.ts";
 import { KINDS, type Kind } from "../../support/entry-model/model.ts";
 import { prngFor } from "../world/randomness.ts";
-import { callsOf, isCommand, STARTS } from "./calls.ts";
-import { ENTRANCES, EVENTS, type Setting } from "./cluster.ts";
+import { callsOf, isCommand, READS, STARTS, WATCHED_DELETE } from "./calls.ts";
+import { CLOCK_FAULTS, ENTRANCES, EVENTS, type Setting } from "./cluster.ts";
 import { type Explorer, usesDatabases } from "./explorer.ts";
 import type { Race } from "./race.ts";
 
 /** Most races have fewer deliveries before a call returns. */
 const EVENT_STEP_MAX = 24;
+
+/** There are too many triples of classes, so half of the draws take one call of each main path. */
+const COMMON_CALLS = [
+  ...[
+    "set without options",
+    "set",
+    "set ifPresent",
+    "set ifVersion",
+    "increment",
+    "delete",
+    "invalidateTags",
+  ],
+  ...["set $key $value", "multi incr $key", "rename $key $other"],
+];
 
 export type Mode = Pick<Setting, "write" | "replicas">;
 
@@ -58,23 +72,61 @@ export function drawMatrix(
         start: calls.calls.includes("invalidateTags") && prng.chance(0.7) ? "tagged" : prng.pick(STARTS)!,
         at: [prng.pick(ENTRANCES)!, prng.pick(ENTRANCES)!],
       };
-      const events = EVENTS.filter((kind) => mode.replicas > 1 || !kind.startsWith("crash"));
-      return hasEvents
-        ? { ...race, event: { kind: prng.pick(events)!, step: prng.below(EVENT_STEP_MAX) } }
-        : race;
+      return hasEvents ? { ...race, event: drawEvent(prng, mode) } : race;
     });
     return races.sort((a, b) => clusterOf(a).localeCompare(clusterOf(b)));
   });
 }
 
+/** Returns races of three calls in one drawn setting, so that they can share a cluster. */
+export function drawTriples(
+  classes: readonly CallClass[],
+  { seed, count, hasEvents = false }: { seed: number; count: number; hasEvents?: boolean },
+): Race[] {
+  const prng = prngFor(seed, "triples");
+  const setting: Setting = {
+    ...(prng.chance(0.5) ? { write: "quorum", replicas: 3 } : prng.pick(MODES)!),
+    ahead: prng.pick(["r1", "out", "none", "none"] as const)!,
+    clock: prng.chance(0.4) ? prng.pick(CLOCK_FAULTS) : undefined,
+    seed,
+  };
+  const observers = [...Object.keys(READS), WATCHED_DELETE].map((name) =>
+    KINDS.map((kind) => ({ kind, name })),
+  );
+  const races: Race[] = [];
+  while (races.length < count) {
+    const pool = prng.chance(0.5)
+      ? classes
+      : COMMON_CALLS.map((name) => [{ kind: "counter", name } as const]);
+    const calls = drawCalls(
+      prng,
+      [pool, pool, prng.chance(0.25) ? observers : pool].map((each) => prng.pick(each)!),
+    );
+    if (calls === undefined) continue;
+    const at = calls.calls.map(() => prng.pick(ENTRANCES)!);
+    const follows = prng.pick([0, 1, undefined, undefined] as const);
+    const third = follows === undefined ? { at } : { at: at.with(2, at[follows]!), follows };
+    races.push({
+      ...setting,
+      ...calls,
+      start: prng.pick(STARTS)!,
+      ...third,
+      ...(hasEvents && { event: drawEvent(prng, setting) }),
+    });
+  }
+  return races.sort((a, b) => Number(usesDatabases(a.calls)) - Number(usesDatabases(b.calls)));
+}
+
+function drawEvent(prng: Prng, { replicas }: Mode): NonNullable<Race["event"]> {
+  const events = EVENTS.filter((kind) => replicas > 1 || !kind.startsWith("crash"));
+  return { kind: prng.pick(events)!, step: prng.below(EVENT_STEP_MAX) };
+}
+
 /** Returns a call of each class; `undefined` if they have no kind of value in common. */
-function drawCalls(
-  prng: Prng,
-  pair: readonly [CallClass, CallClass],
-): Pick<Race, "kind" | "calls"> | undefined {
+function drawCalls(prng: Prng, classes: readonly CallClass[]): Pick<Race, "kind" | "calls"> | undefined {
   const kind = prng.pick(
-    KINDS.filter((each) => pair.every((calls) => calls.some((call) => call.kind === each))),
+    KINDS.filter((each) => classes.every((calls) => calls.some((call) => call.kind === each))),
   );
   const nameIn = (calls: CallClass) => prng.pick(calls.filter((call) => call.kind === kind))!.name;
-  return kind && { kind, calls: [nameIn(pair[0]), nameIn(pair[1])] };
+  return kind && { kind, calls: classes.map(nameIn) };
 }

@@ -72,9 +72,9 @@ export class OrderSearch {
     const { script, slowLink, favourite } = this.#latest!;
     if (slowLink !== undefined) return;
     const links = new Set(steps.slice(script.length).map(({ link }) => link));
-    // Delaying a caller's own link is a preemption.
+    // Delaying a caller's replies is a preemption. Its requests can go to several replicas.
     for (const link of links)
-      if (!/[AB]/.test(link)) this.#plan(steps.slice(0, script.length), 1, { slowLink: link, favourite });
+      if (!/[ABC]$/.test(link)) this.#plan(steps.slice(0, script.length), 1, { slowLink: link, favourite });
   }
 
   #planPreemption(steps: readonly Step[], index: number): void {

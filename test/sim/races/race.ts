@@ -1,13 +1,15 @@
-// One run of a race: two callers make their calls, and each reads the key when its call has returned.
+// One run of a race: callers make two or three calls, and read the key whenever one has returned.
 
 import type { Cache } from "../../../src/client/api/cache.ts";
 import { type Kind, Model, type Value } from "../../support/entry-model/model.ts";
 import { modelValueOf, textOf } from "../../support/entry-model/values.ts";
+import { Violation } from "../checkers/violation.ts";
 import { advance, enter, seedRandomness } from "../virtual/runtime.ts";
 import { prngFor } from "../world/randomness.ts";
-import { isCommand, operandsOf, perform, prepare, type Result, type Start } from "./calls.ts";
+import { type Episode, isCommand, operandsOf, perform, prepare, type Result, type Start } from "./calls.ts";
 import type { Entrance, RaceCluster, RaceEvent, Setting } from "./cluster.ts";
 import type { Schedule, Step } from "./deliveries.ts";
+import { callOf, maybeTakeTurn, type Order } from "./serial-orders.ts";
 
 /**
  * After a write, other replicas forward the key's writes to its coordinator for 100 ms, give or take skew.
@@ -19,8 +21,10 @@ const SETTLE_MS = 2;
 export interface Race extends Setting {
   readonly kind: Kind;
   readonly start: Start;
-  readonly calls: readonly [string, string];
-  readonly at: readonly [Entrance, Entrance];
+  readonly calls: readonly string[];
+  readonly at: readonly Entrance[];
+  /** The call whose caller makes the third when that call has returned. @default all begin at once */
+  readonly follows?: 0 | 1;
   readonly event?: { readonly kind: RaceEvent; readonly step: number };
 }
 
@@ -43,13 +47,9 @@ export interface Run {
   readonly deliveries: readonly Step[];
 }
 
-/** The calls one after the other, in the order of `sides`. */
-export interface SerialRun {
-  readonly sides: readonly number[];
-  /** By side. */
-  readonly results: readonly string[];
-  /** What the model holds at the start, and after each call. */
-  readonly states: readonly State[];
+/** The index of the caller that makes the call. */
+export function callerOf({ follows = 2 }: { readonly follows?: number }, side: number): number {
+  return side === 2 ? follows : side;
 }
 
 export async function runRace(cluster: RaceCluster, race: Race, schedule: Schedule): Promise<Run> {
@@ -57,64 +57,72 @@ export async function runRace(cluster: RaceCluster, race: Race, schedule: Schedu
   seedRandomness(prngFor(race.seed, String(race.calls)));
   const deliveries = await cluster.hold(race.event);
   const calls: CallRecord[] = [];
-  const beganMs = cluster.world.nowMs;
-  for (const [side, caller] of cluster.callers.entries()) {
-    const name = race.calls[side]!;
-    const call = async () => {
-      const result = await perform(name, caller, race.at[side]!, operandsOf(episode, side));
-      const [returnedStep, tookMs] = [deliveries.done.length, cluster.world.nowMs - beganMs];
-      // A command has no effect before it arrives, so it may as well have been sent just then.
-      const arrival = deliveries.done.findIndex(({ link }) => link.startsWith(`${caller.process.id} `));
-      const seen = await read(caller.caches.r1, "a", episode, "one");
-      calls[side] = {
-        result,
-        seen,
-        returnedStep,
-        tookMs,
-        beganStep: isCommand(race.kind, name) ? arrival : 0,
-      };
-    };
-    void enter(caller.process, call);
+  const call = async (side: number) => {
+    const [name, caller] = [race.calls[side]!, cluster.callers[callerOf(race, side)]!];
+    const [calledStep, beganMs] = [deliveries.done.length, cluster.world.nowMs];
+    const result = await perform({ name, operands: operandsOf(episode, side) }, caller, race.at[side]!);
+    const [returnedStep, tookMs] = [deliveries.done.length, cluster.world.nowMs - beganMs];
+    // A command has no effect before it arrives, so it may as well have been sent just then.
+    const arrival = deliveries.done.findIndex(({ link }) => link.startsWith(`${caller.process.id} `));
+    const beganStep = Math.max(calledStep, isCommand(race.kind, name) ? arrival : 0);
+    if (race.follows === side) void call(2);
+    const seen = await read(caller.caches.r1, "a", episode, "one");
+    calls[side] = { result, seen, returnedStep, tookMs, beganStep };
+  };
+  for (const side of race.calls.keys()) {
+    if (callerOf(race, side) === side) void enter(cluster.callers[side]!.process, () => call(side));
     await advance(cluster.world.queue, 0);
   }
-  const isOver = await deliveries.run(schedule, () => 0 in calls && 1 in calls);
+  const isOver = await deliveries.run(schedule, () => race.calls.every((_, side) => side in calls));
   cluster.release();
   return { calls: isOver ? calls : [], final: await stateOf(cluster, episode), deliveries: deliveries.done };
 }
 
-/** The model has no results, so a serial run supplies them. @throws {Error} if it differs from the model */
+/** What the model holds at the start, and after each turn; `undefined` if the order is impossible. */
+export function modelStatesOf({ kind, start, calls }: Race, order: Order): readonly State[] | undefined {
+  const episode = { kind, prefix: "", model: new Model() };
+  void prepare(start, operandsOf(episode, 0));
+  const states = [modelStateOf(episode)];
+  for (const turn of order) {
+    if (!maybeTakeTurn(turn, calls, episode)) return undefined;
+    states.push(modelStateOf(episode));
+  }
+  return states;
+}
+
+/** The model has no results, so a serial run supplies them. @throws {Violation} if it differs from the model */
 export async function runSerially(
   cluster: RaceCluster,
   race: Race,
-  sides: readonly number[],
-): Promise<SerialRun> {
+  order: Order,
+): Promise<readonly string[]> {
   const episode = await begin(cluster, race);
-  const states = [modelStateOf(episode)];
   const results: string[] = [];
-  for (const side of sides) {
-    const caller = cluster.callers[side]!;
-    const call = () => perform(race.calls[side]!, caller, race.at[side]!, operandsOf(episode, side));
-    results[side] = (await cluster.perform(caller, call)).text;
+  for (const turn of order) {
+    const [call, caller] = [callOf(turn, race.calls, episode), cluster.callers[callerOf(race, turn.side)]!];
+    if (call === undefined) continue;
+    results[turn.side] = (
+      await cluster.perform(caller, () => perform(call, caller, race.at[turn.side]!))
+    ).text;
     await cluster.wait(SETTLE_MS);
-    states.push(modelStateOf(episode));
   }
-  const [found, expected] = [await stateOf(cluster, episode), states.at(-1)];
+  const [found, expected] = [await stateOf(cluster, episode), modelStateOf(episode)];
   if (String(found) !== String(expected))
-    throw new Error(
-      `${JSON.stringify({ race, sides, results })} leaves ${JSON.stringify(found)}, and the model ${expected}`,
+    throw new Violation(
+      "assertion",
+      `${JSON.stringify({ order, results })} leaves ${found}, and the model ${expected}`,
     );
-  return { sides, results, states };
+  return results;
 }
 
-type Episode = Parameters<typeof operandsOf>[0];
-
-async function begin(cluster: RaceCluster, { kind, start }: Race): Promise<Episode> {
+async function begin(cluster: RaceCluster, { kind, start, clock }: Race): Promise<Episode> {
   const [caller] = cluster.callers;
   const episode = { kind, prefix: cluster.nextPrefix(), model: new Model() };
   episode.model.beginStep(caller.process.loop.now.wallMs);
   if (start === "absent") return episode;
-  await cluster.perform(caller, () => prepare(caller.caches.r1, start, operandsOf(episode, 0)));
+  await cluster.perform(caller, () => prepare(start, operandsOf(episode, 0), caller.caches.r1));
   await cluster.wait(QUIET_MS);
+  if (clock === "future entry") cluster.postdate(`${episode.prefix}a`);
   return episode;
 }
 
