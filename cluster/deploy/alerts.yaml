@@ -39,7 +39,7 @@ groups:
         expr: abs(ringhold_clock_skew_seconds) > 0.5
         for: 1m
         annotations:
-          summary: The clock of {{ $labels.instance }} is off; the node coordinates no writes until it is corrected.
+          summary: The clock of {{ $labels.instance }} is off; the node uses the other nodes' time until it is corrected.
       - alert: RingholdSnapshotsFail
         expr: ringhold_snapshot_failing == 1
         for: 15m

@@ -1,5 +1,6 @@
-// Clock skew monitor: keeps this node's wall time aligned with the cluster's, and blocks writes when this
-// node's clock is too far off to assign versions.
+// Clock skew monitor: keeps this node's wall time aligned with the cluster's, and reports a clock that is
+// far off. Such a node keeps coordinating writes: its versions and TTLs come from the corrected time, and the
+// other nodes, which forward conditional writes to it, could not do without it.
 //
 // Heartbeats measure the skew (heartbeats.ts), and each housekeeping round applies the correction
 // (skew-corrected-clock.ts). Small differences are ignored, since the estimates are no more precise.
@@ -33,7 +34,7 @@ export interface ClockSkewMonitorParts {
   readonly clock: HybridClock;
   readonly cluster: LiveClusterView;
   readonly outbox: Outbox;
-  /** The largest clock skew, in milliseconds, at which this node still accepts writes. */
+  /** The largest clock skew, in milliseconds, that this node does not report. */
   readonly clockSkewMsMax: number;
 }
 
@@ -156,7 +157,6 @@ export class ClockSkewMonitor {
 
   /** The reason why this node's clock is unfit to assign versions to writes; `undefined` if it is fit. */
   writeObstacle(now: Now): string | undefined {
-    if (this.#isOff) return "This node's clock skew is too large to accept writes: check NTP";
     const obstacle = this.readObstacle(now);
     if (obstacle !== undefined) return obstacle;
     // After the wall clock was set back, new version numbers are too far ahead for other replicas to accept.

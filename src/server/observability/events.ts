@@ -63,7 +63,7 @@ const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["le
   writeReissued: ["debug", "write re-issued with a newer version"],
   writeDeduplicated: ["debug", "recognised a retried write, and did not apply it again"],
   noQuorum: ["debug", "no quorum"],
-  clockOff: ["error", "this node's clock is off: it coordinates no writes until the clock is set right"],
+  clockOff: ["error", "this node's clock is off: it uses the other nodes' time until the clock is set right"],
   versionRefused: ["warn", "refused a version from the future: the member's clock is ahead"],
   evicting: ["warn", "evicting a dead member from the cluster"],
   availability: ["error", "the cache is unavailable: too many nodes are missing, see ringhold status"],

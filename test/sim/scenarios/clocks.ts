@@ -9,8 +9,7 @@ const HOUR_MS = 3_600_000;
 
 export const clockOffset: Scenario = {
   name: "clock",
-  title:
-    "One node's wall clock jumps by an hour under load: it says so and takes no writes, the cluster goes on unharmed.",
+  title: "One node's wall clock jumps by an hour under load: it says so, and the cluster goes on unharmed.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
     const world = make();

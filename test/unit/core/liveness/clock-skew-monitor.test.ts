@@ -51,13 +51,13 @@ describe("ClockSkewMonitor", () => {
     expect(watch.heard()).toBe(false);
   });
 
-  test("blocks writes and emits clockOff when the first measured skew is too large", () => {
+  test("allows writes and emits clockOff when the first measured skew is too large", () => {
     const { watch, measured, outbox } = makeWatch();
 
     measured.skewMs = 3_165;
     watch.heard();
 
-    expect(watch.writeObstacle(at(5))).toMatch("too large");
+    expect(watch.writeObstacle(at(5))).toBeUndefined();
     expect(outbox.take()).toMatchObject([{ event: { type: "clockOff", skewMs: 3_165, isOff: true } }]);
   });
 
@@ -117,7 +117,7 @@ describe("ClockSkewMonitor", () => {
     expect(time.at(setBack(1_100))).toEqual(setBack(1_100));
   });
 
-  test("keeps its correction when the ring shrinks to two, and blocks writes until the clock is corrected", () => {
+  test("keeps its correction when the ring shrinks to two, until the clock is corrected", () => {
     const { watch, measured, time, cluster } = makeWatch();
     measured.skewMs = -3_600_000;
     watch.heard();
@@ -128,7 +128,7 @@ describe("ClockSkewMonitor", () => {
 
     expect(time.at(at(100)).wallMs).toBe(at(100).wallMs - 3_600_000);
     expect(watch.skewMs).toBe(-3_600_000);
-    expect(watch.writeObstacle(at(100))).toMatch("too large");
+    expect(watch.writeObstacle(at(100))).toBeUndefined();
 
     const right = (ms: number) => ({ ...at(ms), wallMs: at(ms).wallMs - 3_600_000 });
     time.at(right(200));
@@ -209,7 +209,7 @@ describe("ClockSkewMonitor", () => {
       expect(time.at(leapt(200))).toEqual(expected);
     });
 
-    test("keeps the old time and blocks writes when only one of two peers was ever measured", () => {
+    test("keeps the old time and allows writes when only one of two peers was ever measured", () => {
       const { watch, measured, time } = makeWatch();
       measured.skewsMs = [30];
       for (let round = 0; round < 20; round++) watch.review();
@@ -219,7 +219,7 @@ describe("ClockSkewMonitor", () => {
       watch.heard();
 
       expect(time.at(leapt(5_000))).toEqual(at(5_000));
-      expect(watch.writeObstacle(leapt(5_000))).toMatch("too large");
+      expect(watch.writeObstacle(leapt(5_000))).toBeUndefined();
     });
 
     test("keeps blocking reads when a single other clock matches neither the old nor the new time", () => {
@@ -277,11 +277,11 @@ describe("ClockSkewMonitor", () => {
       return made;
     }
 
-    test("keeps the old time and blocks writes in a ring that has always had two members", () => {
+    test("keeps the old time and allows writes in a ring that has always had two members", () => {
       const { watch, time } = afterLeapInPair();
 
       expect(time.at(leapt(5_000))).toEqual(at(5_000));
-      expect(watch.writeObstacle(leapt(5_000))).toMatch("too large");
+      expect(watch.writeObstacle(leapt(5_000))).toBeUndefined();
     });
 
     test("adopts the new time in a ring of two once the peer's clock has jumped too", () => {
