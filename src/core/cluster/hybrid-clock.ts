@@ -1,7 +1,8 @@
 // The hybrid logical clock that orders writes (Kulkarni et al. 2014), as one number.
 //
 // A stamp (a write's version) is 4,096 x the milliseconds since `EPOCH_MS`, plus a counter. The next stamp is
-// the last one plus 1, or the wall clock if that is ahead; the counter overflows into the next millisecond.
+// the first of the writer's lane (`version-lanes.ts`) after the last one, or after the wall clock if that is
+// ahead; the counter overflows into the next millisecond.
 // Stamps stay safe integers until 2094. They respect causality: a node observes every stamp it accepts, so
 // its later writes are newer.
 //
@@ -9,14 +10,21 @@
 // clock cannot drag the others forward. A node may still hold such a stamp, for example if its own clock was
 // wrong when it ran alone. Later writes of that key get still higher stamps, which do not advance the clock.
 
+import { RecentMap } from "../../base/structures/recent-map.ts";
+import type { VersionLane } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 
 const EPOCH_MS = 1_735_689_600_000; // 2025-01-01T00:00:00Z
-const STAMPS_PER_MS = 4_096;
+export const STAMPS_PER_MS = 4_096;
 
 /** The lowest hybrid clock stamp (version number) within the given wall-clock millisecond. */
 export function stampOf(wallMs: number): number {
   return Math.max(0, Math.floor(wallMs) - EPOCH_MS) * STAMPS_PER_MS;
+}
+
+/** The lane's lowest stamp that is not below `stamp`. */
+export function firstInLane(stamp: number, { stride, offset }: VersionLane): number {
+  return Math.ceil((stamp - offset) / stride) * stride + offset;
 }
 
 /** The wall-clock time of a hybrid clock stamp, in milliseconds since 1970. */
@@ -36,10 +44,17 @@ const PLAUSIBLE_SKEWS = 3;
  */
 const IMPLAUSIBLE_MS_MAX = 1_000;
 
+/**
+ * Beyond this many keys with versions ahead of the clock, those that were written longest ago are forgotten.
+ */
+const AHEAD_KEYS_MAX = 8_192;
+
 /** A node's hybrid logical clock, which generates the version numbers (stamps) of writes. */
 export class HybridClock {
   readonly #skewMsMax: number;
   #last = 0;
+  /** The last stamps of the keys whose versions are ahead of this clock. */
+  readonly #ahead = new RecentMap<string, number>(AHEAD_KEYS_MAX);
   /** Since when this hybrid clock has been too far ahead of the wall clock; Infinity if it is not. */
   #implausibleSinceMs = Number.POSITIVE_INFINITY;
 
@@ -55,6 +70,22 @@ export class HybridClock {
   next(wallMs: number, held = 0): number {
     this.#last = Math.max(this.#last + 1, stampOf(wallMs));
     return Math.max(this.#last, held + 1);
+  }
+
+  /** Like {@link next}, for a write: the stamp is in the lane, and the key never gets it again. */
+  nextFor(
+    key: string,
+    { lane, held }: { readonly lane: VersionLane; readonly held: number },
+    wallMs: number,
+  ): number {
+    this.#last = firstInLane(this.next(wallMs), lane);
+    const drawn = this.#ahead.get(key) ?? 0;
+    const isInReach = !isTooFarAhead(drawn, { wallMs, skewMsMax: this.#skewMsMax, held });
+    const above = isInReach ? Math.max(held, drawn) : held;
+    if (this.#last > above) return this.#last;
+    const stamp = firstInLane(above + 1, lane);
+    this.#ahead.set(key, stamp);
+    return stamp;
   }
 
   /** Whether this hybrid clock is so far ahead of wall time that peers would refuse its timestamps. */

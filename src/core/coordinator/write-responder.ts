@@ -10,6 +10,7 @@ import { wantsExpiry } from "../messages/values.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
+import { tagsIn } from "../replica/derived-writes.ts";
 import { freshUntil } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { isLive, isPrepared } from "../store/entry.ts";
@@ -70,6 +71,10 @@ export class WriteResponder {
       answer: (result, at) => this.#complete(running, result, at),
     };
     this.#running.add(running);
+    const { change } = request;
+    // A proposer lists the tags of a conditional write, whose base it knows.
+    if ((change.type === "set" || change.type === "put") && change.condition === "none")
+      this.#context.tagChanges.began(running, tagsIn(change));
     this.#runner.run(running, now);
   }
 
@@ -84,6 +89,7 @@ export class WriteResponder {
 
   #complete(running: RunningWrite, result: WriteResult, now: Now): void {
     const { request, slot } = running;
+    this.#context.tagChanges.ended(running, now);
     if (needsAllReplicasCheck(request, result)) {
       // A large commit outlasts the deadline of its request.
       const deadlineMs = now.monoMs + this.#context.options.requestMsMax;

@@ -80,8 +80,8 @@ export class WriteValidator {
     if (change.type === "set" && change.condition === "absent") {
       const clearedVersion = this.#context.store.clearedVersion(slotOfKey(request.key));
       if (mayBeHeldUnseen(clearedVersion, change, now.wallMs)) return LOCK_UNKNOWN;
-      if (this.locksLostMs > 0 && mayBeHeldUnseen(forgettingVersion(this.locksLostMs), change, now.wallMs))
-        return LOCK_UNKNOWN;
+      const lostMs = Math.max(this.locksLostMs, this.#requestContext.state.locksLostMs?.(now) ?? 0);
+      if (lostMs > 0 && mayBeHeldUnseen(forgettingVersion(lostMs), change, now.wallMs)) return LOCK_UNKNOWN;
     }
     for (const { appliesTo, action, capability, isOptimistic } of WRITE_REQUIREMENTS) {
       if (action === undefined || !appliesTo(change)) continue;

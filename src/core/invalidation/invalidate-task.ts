@@ -8,14 +8,16 @@
 // report its newest version. A majority must also store the invalidation, so that every quorum read sees it.
 // The coordinator also waits for every reachable member, because a slot's first replica answers reads without
 // a quorum. An unreachable member receives the invalidation before it serves such reads again
-// (`invalidation-sync.ts`).
+// (`invalidation-sync.ts`). So does one that has been silent for half a second, and waiting until it counts
+// as unreachable would outlast the caller's timeout.
 //
 // A client sends one `invalidateUpTo` request per step, so that all retries of step 2 use the same version.
 // Otherwise a slow node could choose a version after the client's retry had succeeded on another node, and
 // invalidate values that were written since.
 //
 // Step 1 without a tag or prefix announces a whole `clear` (`replica/derived-writes.ts`). No step 2 follows,
-// and like the clear itself it does not wait for a silent member.
+// and like the clear itself it does not wait for a silent member. The clears must lie above its cutoff.
+// Clocks see to that, unless the cutoff is in the future: a second round then awaits its arrival.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { type ClusterView, majorityOf } from "../cluster/cluster-view.ts";
@@ -27,7 +29,7 @@ import { VERSION_UNCHOSEN } from "../messages/special-values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Announcement } from "../replica/pending-cutoffs.ts";
 import type { Ring } from "../ring/ring.ts";
-import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
+import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS, SILENT_REPLICAS_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import type { InvalidationRules } from "../store/invalidation-table.ts";
 
@@ -50,6 +52,8 @@ export class InvalidateTask implements Task {
   readonly #answered = new Set<MemberId>();
   readonly #waiting = new Set<MemberId>();
   #sentMs = 0;
+  /** When the current phase began. */
+  #askedMs = 0;
 
   constructor(
     context: TaskContext,
@@ -73,6 +77,12 @@ export class InvalidateTask implements Task {
     const { prefixes } = this.#request;
     if (prefixes.length > 0 || this.#isAnnouncingClear())
       this.#announcement = this.#context.cutoffs.open({ prefixes }, now);
+    this.#beginPhase(now);
+  }
+
+  #beginPhase(now: Now): void {
+    this.#answered.clear();
+    this.#askedMs = now.monoMs;
     this.#sendStep(now);
   }
 
@@ -120,20 +130,34 @@ export class InvalidateTask implements Task {
 
   #progress(now: Now): void {
     const { clock } = this.#context;
-    const isPatient = !this.#isAnnouncingClear() || now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
-    if ((this.#waiting.size > 0 && isPatient) || !this.#hasEnough()) {
+    if (this.#waitsForOthers(now) || !this.#hasEnough()) {
       this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
       return;
     }
-    if (this.#rules !== NO_RULES) {
+    if (this.#version !== VERSION_UNCHOSEN) {
       this.#context.forget(this);
       this.#context.tagChanges.before(this.#rules, now, (at) => this.#end(true, at));
       return;
     }
     clock.observe(this.#newest, now.wallMs);
     this.#version = clock.next(now.wallMs, this.#newest);
-    if (this.#request.kind !== "invalidateAll") this.#end(true, now);
-    else this.#sendRules(this.#version, now);
+    if (this.#request.kind === "invalidateAll") {
+      this.#sendRules(this.#version, now);
+    } else if (this.#isAnnouncingClear() && this.#version > clock.plausibleMax(now.wallMs)) {
+      this.#context.cutoffs.close(this.#announcement!, this.#version, now); // opened with the version query
+      this.#beginPhase(now);
+    } else {
+      this.#end(true, now);
+    }
+  }
+
+  #waitsForOthers({ monoMs }: Now): boolean {
+    if (this.#waiting.size === 0) return false;
+    if (this.#isAnnouncingClear()) return monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
+    const { options, isSilentSince } = this.#context;
+    const isSilent = (member: MemberId): boolean =>
+      isSilentSince?.(member, monoMs - SILENT_REPLICAS_WAIT_MS) === true;
+    return monoMs < this.#askedMs + options.replicaTimeoutMs || ![...this.#waiting].every(isSilent);
   }
 
   #hasEnough(): boolean {
@@ -153,8 +177,7 @@ export class InvalidateTask implements Task {
       taggedVersion: 0,
       checksums: this.#request.kind === "invalidateTags" ? this.#request.checksums : [],
     };
-    this.#answered.clear();
-    this.#sendStep(now);
+    this.#beginPhase(now);
   }
 
   timer(now: Now): void {

@@ -40,6 +40,10 @@ export class SnapshotRestoreState {
   #isRestoring: boolean;
   /** Whether all nodes have restarted together with this one. Reset once all members are in sync. */
   isFullRestart = false;
+  /**
+   * Whether the only copy has crashed in a running cluster, and so lacks the locks taken since its snapshot.
+   */
+  mayLackLocks = false;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
   constructor(
@@ -99,6 +103,7 @@ export class SnapshotRestoreState {
   belongTo(genesisId: string): void {
     if (!this.#isKept || this.#warm === undefined) return;
     if (familyOf(genesisId) === familyOf(this.#warm.genesisId)) {
+      this.mayLackLocks = this.#isOnlyCopy && this.#warm.stop === undefined && !this.predates(genesisId);
       for (const rules of this.#warm.rules) this.#store.invalidate(rules);
       // The nodes that went on may not have restarted, and only they know which entries are out of date.
       if (this.#warm.stop === "outlived" && this.predates(genesisId)) this.#dropEntries();

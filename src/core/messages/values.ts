@@ -173,3 +173,9 @@ export function isRevision(change: Change): boolean {
 export function isTaggedIncrement(change: Change): boolean {
   return change.type === "increment" && change.terms !== undefined;
 }
+
+/** The versions `offset + n * stride`, which only one writer of a key draws (`cluster/version-lanes.ts`). */
+export interface VersionLane {
+  readonly stride: number;
+  readonly offset: number;
+}

@@ -208,6 +208,7 @@ function createReplica(base: Base, earlier: EvictionComponents & LockComponents)
   };
   const cutoffs = new PendingCutoffs({ ...shared, startedMs: now.monoMs });
   const transactions = new CommitParticipant({
+    cutoffs,
     ...shared,
     requestMsMax,
     call: (request, then, at) => later().coordinator.call(request, then, at),
@@ -310,6 +311,7 @@ function createCoordinator(
       writeObstacle: (at) => clockSkew.writeObstacle(at),
       readObstacle: (at) => clockSkew.readObstacle(at),
       hasLease: (at) => lease.isHeld(at) && !later().isolation.mayBeBehind,
+      locksLostMs: (at) => (base.loaded.mayLackLocks ? at.wallMs - (at.monoMs - base.now.monoMs) : 0),
       silenceMs: (at) => lease.silenceMs(at),
       valueBytesMax: options.valueBytesMax,
     },

@@ -19,7 +19,7 @@ import type { MemberId } from "../../base/ids.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import { rememberedOfAny } from "../replica/paxos-acceptor.ts";
+import { rememberedOfAny } from "../replica/compute-write-effect.ts";
 import { isSameVersion, isWrittenBy } from "../store/entry.ts";
 import { type KeyReplicas, outcomeFromHistories, type RetryOutcome } from "./outcome-from-histories.ts";
 import type { Answer, ReadRoundSuccess } from "./read-round.ts";

@@ -17,6 +17,7 @@ import type { MemberId, Slot } from "../../base/ids.ts";
 import { invariant } from "../../base/invariants.ts";
 import { mark } from "../../base/marks.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
+import { drawVersion } from "../cluster/version-lanes.ts";
 import { headerOf } from "../collections/collection-format.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import { PURGES } from "../messages/capabilities.ts";
@@ -26,9 +27,11 @@ import type { Entry } from "../messages/values.ts";
 import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { derivedEntry } from "../replica/derived-writes.ts";
+import { taggedWritesIn } from "../replica/tagged-writes.ts";
 import { LAST_REPLICA_WAIT_MS, PROMISE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import {
+  invalidatedEntryOf,
   isInvalidation,
   isKept,
   isPrepared,
@@ -50,7 +53,6 @@ import { judgePromises, type PromiseFindings, type PromiseVerdict } from "./judg
 import type { RetryOutcome } from "./outcome-from-histories.ts";
 import { PurgeAwareRead } from "./purge-aware-read.ts";
 import { type Answer, holdersOf, type ReadRoundResult, type ReadRoundSuccess } from "./read-round.ts";
-import { invalidatedWritesOf, type TagAddingProposal } from "./tag-adding-proposal.ts";
 import type { WriteBacks } from "./write-backs.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
@@ -85,8 +87,6 @@ export interface PreparePlan {
   readonly asked: RetriedOperations | undefined;
   /** The caller's writes that are not in `asked`. Their clients may have retried them on another node. */
   readonly unasked?: readonly OperationId[];
-  /** The caller's own proposal, if it added a tag to the key's value. */
-  readonly tagAdding?: TagAddingProposal | undefined;
   /** The write-backs of the caller's earlier prepare phases. This one adds its own. */
   readonly writeBacks?: WriteBacks;
   /**
@@ -203,10 +203,10 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
   /** Sends the Paxos prepare request. `wantsAll`: wait for all replicas, as a majority was inconclusive. */
   #promise(now: Now, wantsAll: boolean): void {
     if (this.#maybeYield(now)) return;
-    const { clock, origin } = this.#context;
+    const { origin } = this.#context;
     const { key, slot, deadlineMs, asked, unasked = [] } = this.#plan;
     this.#tries++;
-    this.#version = clock.next(now.wallMs, this.#newest);
+    this.#version = drawVersion(this.#context, { key, slot, held: this.#newest }, now);
     this.#untilMs = now.monoMs + PROMISE_MS;
     const [first, ...others] = asked?.operations ?? [];
     // Attempt 0 looks a write up without fencing it.
@@ -261,7 +261,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
       for (const intent of overtakenIntents(newest, answers)) this.#context.transactions.abort(intent, now);
     this.#isRetriedElsewhere ||= isAnyStoredElsewhere(this.#plan.unasked ?? [], answers);
     const retryOutcomes = this.#retryOutcomesOf(result);
-    const found = { entry: newest, operations: this.#operationsIn(newest, answers), retryOutcomes };
+    const found = { entry: newest, operations: operationsIn(newest, answers), retryOutcomes };
     this.#isWitnessLost = this.#willStayUnknown(found, answers, now);
     this.#carryOut(judgePromises(this.#findingsOf(found, result, askedAll)), found, now);
   }
@@ -344,12 +344,6 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     return this.#dead.size === 0 ? newest : newestAlive(answers, this.#dead);
   }
 
-  #operationsIn(newest: Entry | undefined, answers: readonly Answer[]): readonly DecidedOperation[] {
-    const { tagAdding } = this.#plan;
-    const invalidated = tagAdding && newest && invalidatedWritesOf(tagAdding, newest, this.#context.store);
-    return invalidated ?? operationsIn(newest, answers);
-  }
-
   #isOfThisRing(): boolean {
     return (this.#plan.asked?.begunAt ?? BEGUN_UNKNOWN) > this.#context.slots.settledMs;
   }
@@ -361,7 +355,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     const list = ring?.preferenceList(slot) ?? [];
     const previousList = previousRing?.preferenceList(slot) ?? [];
     const context = {
-      operations: this.#operationsIn(this.#newestOf(result), result.answers),
+      operations: operationsIn(this.#newestOf(result), result.answers),
       replicas: list.length,
       previousList,
       previousRingId: previousRing?.id,
@@ -550,12 +544,14 @@ function overtakenIntents(newest: Entry | undefined, answers: readonly Answer[])
   return held.filter((entry) => isPrepared(entry) && !isWrittenBy(newest, entry));
 }
 
-/** The client writes that make up the entry, if it is the result of a batch. Otherwise empty. */
+/** The writes that the entry stands for without naming them: those of a batch, or of an invalidated value. */
 function operationsIn(entry: Entry | undefined, answers: readonly Answer[]): readonly DecidedOperation[] {
   if (entry === undefined) return [];
   for (const { reply } of answers) {
-    const isIt = reply.kind === "promised" && reply.entry !== undefined && isSameVersion(reply.entry, entry);
-    if (isIt && reply.operations.length > 0) return reply.operations;
+    if (reply.kind !== "promised" || reply.entry === undefined) continue;
+    if (isSameVersion(reply.entry, entry) && reply.operations.length > 0) return reply.operations;
+    if (isInvalidation(entry) && isSameVersion(invalidatedEntryOf(reply.entry), entry))
+      return taggedWritesIn(reply.entry, reply.operations);
   }
   return [];
 }

@@ -14,6 +14,8 @@ export interface Permissions extends Contact {
   writeObstacle(now: Now): string | undefined;
   /** Why this node must not answer reads now; `undefined` when it may. */
   readObstacle(now: Now): string | undefined;
+  /** When this node started, in cluster time, if its snapshot may lack locks that are held. @default 0 */
+  locksLostMs?(now: Now): number;
   readonly valueBytesMax: number;
 }
 

@@ -151,6 +151,16 @@ export class QuorumRead implements Task {
       this.#prepare(now);
       return;
     }
+    // The replies are of different moments. Between them, a write may have replaced the value on the replica
+    // that reported it, before an invalidation that spares the write reached the other.
+    if (
+      this.#rounds === 1 &&
+      isInvalidation(newest) &&
+      result.answers.some(({ reply }) => reply.entry?.value !== undefined)
+    ) {
+      this.#retry(now);
+      return;
+    }
     const isDead = newest !== undefined && this.#dead.has(newest.version);
     const hidden = isDead ? newestAlive(result.answers, this.#dead) : undefined;
     if (!isDead) {

@@ -243,7 +243,9 @@ function isAsNewAs(own: HeldVersion, other: HeldVersion): boolean {
   if (!own.hasValue && !other.hasValue) return true;
   // A replica without an entry may have evicted a newer one.
   if (other.version === 0 || other.clearedVersion > own.clearedVersion) return false;
-  // An expired or invalidated value becomes a tombstone of the same version.
+  // An invalidation may have come after the report, and after a write that it spares (`quorum-read.ts`).
+  if (!own.hasValue && own.version === other.version && own.origin !== other.origin) return false;
+  // An expired value becomes a tombstone of the same version.
   const order = compareVersions(own, other);
   return order > 0 || (order === 0 && other.hasValue);
 }

@@ -13,7 +13,7 @@ import {
   keptUntil,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
-import { isKept, isLive, isPrepared } from "../store/entry.ts";
+import { isBatched, isKept, isLive, isPrepared } from "../store/entry.ts";
 import { preparedOver } from "./write-intents.ts";
 
 /** The effect of a write request: `keep` changes nothing, `write` stores a value, `refuse` is an error. */
@@ -176,6 +176,14 @@ export const FOUND_NOTHING: ValueFormat = 1;
  */
 export function rememberedOf(entry: Entry): number {
   return entry.value === undefined ? entry.format : (numberIn(entry) ?? 0);
+}
+
+/**
+ * The number to record for answering retries: the write's result. A batch has many results, so its attempt
+ * number is recorded instead. That number tells the proposer which of its proposals was stored.
+ */
+export function rememberedOfAny(entry: Entry): number {
+  return isBatched(entry) ? entry.opAttempt : rememberedOf(entry);
 }
 
 /** Rebuilds the reply to a retried write from the results that replicas recorded (0 where one has none). */

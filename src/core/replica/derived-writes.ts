@@ -32,6 +32,8 @@ import { isForgettingVersion } from "./clear-after-majority-loss.ts";
 import type { PendingCutoffs } from "./pending-cutoffs.ts";
 import { mapPrepared, readPrepared } from "./write-intents.ts";
 
+const NO_TAGS: readonly number[] = [];
+
 export interface DerivationParts {
   readonly store: Store;
   readonly view: ClusterView;
@@ -118,11 +120,17 @@ function isOwnLoad({ format, value }: Content, base: Entry | undefined): boolean
   return [base.version, dataVersionOf(base)].includes(dataVersionOf({ format, value, version: 0 }));
 }
 
-/** Whether the value, or write intent, would survive an invalidation of one of its base's tags. */
-export function dropsTags(entry: Entry, base: Entry): boolean {
-  return entry.value !== undefined && tagsIn(base).some((tag) => !tagsIn(entry).includes(tag));
+/** The tags that the value adds to its base's or drops. A write intent counts as dropping all. */
+export function changedTags(entry: Entry, base: Entry): readonly number[] {
+  if (entry.value === undefined) return NO_TAGS;
+  const before = tagsIn(base);
+  if (isPrepared(entry)) return [...before, ...tagsIn(readPrepared(entry.value).after)];
+  const after = tagsIn(entry);
+  if (before.length + after.length === 0) return NO_TAGS;
+  const added = isFromLoader(entry) ? NO_TAGS : after.filter((tag) => !before.includes(tag));
+  return [...before.filter((tag) => !after.includes(tag)), ...added];
 }
 
-function tagsIn({ format, value }: Content): readonly number[] {
-  return hasMetadata(format, value) ? tagHashesOf(value) : [];
+export function tagsIn({ format, value }: Pick<Content, "format" | "value">): readonly number[] {
+  return hasMetadata(format, value) ? tagHashesOf(value) : NO_TAGS;
 }

@@ -47,7 +47,7 @@ import {
 } from "../store/entry.ts";
 import type { EntryHead } from "../store/store.ts";
 import { mayBeHeldUnseen } from "./clear-after-majority-loss.ts";
-import { rememberedOf } from "./compute-write-effect.ts";
+import { rememberedOfAny } from "./compute-write-effect.ts";
 import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
 import { evadesCutoff } from "./derived-writes.ts";
 import { addsTags } from "./outdated-load.ts";
@@ -104,7 +104,7 @@ export class PaxosAcceptor {
     // If only this replica stored a delete and has dropped its tombstone, the proposer must still write it
     // back. Otherwise the others would remove the value without a record, and tell a retry that it never ran.
     const entry = read.entry ?? (reply.counts ? purges.unconfirmedTombstone(slot, key) : undefined);
-    return { ...reply, entry, operations: this.operationsOf(entry) };
+    return { ...reply, entry, operations: this.#writesIn(entry) };
   }
 
   #flagsOf(
@@ -154,6 +154,13 @@ export class PaxosAcceptor {
     return this.#parts.operations.operationsOf(entry);
   }
 
+  /** The writes that take effect with the entry, but that it does not name. */
+  #writesIn(
+    entry: Pick<Entry, "key" | "version" | "opClient" | "opSeq"> | undefined,
+  ): readonly DecidedOperation[] {
+    return entry?.opClient === NO_CLIENT ? this.#replica.tagged.behind(entry) : this.operationsOf(entry);
+  }
+
   /** The newest version promised for the key; 0 for none. */
   promisedOf(slot: Slot, key: string): number {
     return this.#parts.promises.of(slot, key);
@@ -197,6 +204,7 @@ export class PaxosAcceptor {
     promises.stored(entry.key, entry.version);
     if (held !== undefined) this.#retract(held, message);
     this.#remember(message, reply.counts);
+    if (merged.status !== "newer") this.#replica.tagged.stored(entry, message.operations);
     // A batch that is proposed again without its list is a copy, unless this replica held it already.
     if (message.operations.length === 0 && isBatched(entry) && held?.version !== message.baseVersion)
       this.#replica.copied({ ...entry, version: message.baseVersion }, slot, now);
@@ -212,7 +220,7 @@ export class PaxosAcceptor {
   #retract(held: EntryHead, { entry, baseVersion }: Decide): void {
     if (baseVersion === 0 || held.version <= baseVersion || held.version >= entry.version) return;
     const { operations } = this.#parts;
-    for (const { opClient, opSeq } of [held, ...this.operationsOf(held)])
+    for (const { opClient, opSeq } of [held, ...this.#writesIn(held)])
       operations.retract(opClient, opSeq, held.version);
   }
 
@@ -261,8 +269,12 @@ export class PaxosAcceptor {
     const isAbove = isNewer && entry.version > cleared;
     // With basis "again", the proposer re-proposes an earlier write that may have missed a majority. An
     // undecided transaction may have locked the key here since, unknown to the proposer. The proposal must
-    // not replace that transaction's write intent.
-    const isBlind = basis === "again" && held !== undefined && message.baseVersion !== held.version;
+    // not replace that transaction's write intent, unless it is that very intent under a newer version.
+    const isBlind =
+      basis === "again" &&
+      held !== undefined &&
+      message.baseVersion !== held.version &&
+      !isWrittenBy(held, entry);
     const isKept = isBlind && transactions.blocks(held, entry, now);
     const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
     if (isAbove && isFitting && mayStore) return reply("stored");
@@ -375,14 +387,6 @@ function isBaseRemoved({ basis, hadValue, baseVersion }: Decide, held: EntryHead
  */
 function isHint({ basis, notAfter }: Decide, isOwn: boolean): boolean {
   return basis === "again" && notAfter === NO_DEADLINE && !isOwn;
-}
-
-/**
- * The number to record for answering retries: the write's result. A batch has many results, so its attempt
- * number is recorded instead. That number tells the proposer which of its proposals was stored.
- */
-export function rememberedOfAny(entry: Entry): number {
-  return isBatched(entry) ? entry.opAttempt : rememberedOf(entry);
 }
 
 const NONE: readonly never[] = Object.freeze([]);

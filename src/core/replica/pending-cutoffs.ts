@@ -14,7 +14,7 @@
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { databaseOf } from "../../base/keys/redis-key-encoding.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import { type HybridClock, wallMsOf } from "../cluster/hybrid-clock.ts";
+import { type HybridClock, stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { DATA_VERSIONS } from "../messages/capabilities.ts";
 import type { PendingCutoff } from "../messages/replicas.ts";
@@ -28,6 +28,9 @@ const PENDING_MS_MAX = 60_000;
 export const PENDING_MAX = 1_024;
 /** The cutoff of a removal that has ended without choosing one. Every entry is newer. */
 const NO_CUTOFF = 1;
+const NO_CLEAR = { version: 0, untilMs: 0 };
+/** A clear of slots ends within a request's time of choosing its cutoff. */
+const CLEARING_MS_MAX = 2_000;
 
 type Scope = Pick<PendingCutoff, "prefixes" | "firstSlot" | "lastSlot">;
 
@@ -55,8 +58,10 @@ export interface PendingCutoffsParts {
 export class PendingCutoffs {
   readonly #parts: PendingCutoffsParts;
   #pending: Announcement[] = [];
-  /** The highest cutoff that was announced for all keys. */
-  #versionOfAll = 0;
+  /** The highest cutoff that was announced for all keys, until a copy can no longer be as old. */
+  #ofAll = NO_CLEAR;
+  /** The highest cutoff of a clear of slots, and the wall time at which the latest one became known. */
+  #latestClear = { version: 0, wallMs: 0 };
 
   constructor(parts: PendingCutoffsParts) {
     this.#parts = parts;
@@ -64,6 +69,17 @@ export class PendingCutoffs {
 
   get isEmpty(): boolean {
     return this.#pending.length === 0;
+  }
+
+  /** The clear of each slot, and so every later write, must lie above this version. */
+  get versionOfAll(): number {
+    return this.#ofAll.version;
+  }
+
+  /** A stamp by which the clear with this cutoff had happened, even if the cutoff is in the future. */
+  stampOfClear(version: number): number {
+    const latest = this.#latestClear;
+    return version > latest.version ? version : Math.min(version, stampOf(latest.wallMs + CLEARING_MS_MAX));
   }
 
   /** Whether a pending cutoff may cover data of this version under the key. */
@@ -77,7 +93,7 @@ export class PendingCutoffs {
   /** Whether a removal of all keys, pending or past, may cover data of this version. */
   mayCoverAll(dataVersion: number): boolean {
     const isOpen = (each: Announcement): boolean => each.version === VERSION_UNCHOSEN && isAll(each);
-    return this.#versionOfAll >= dataVersion || this.#pending.some(isOpen);
+    return this.#ofAll.version >= dataVersion || this.#pending.some(isOpen);
   }
 
   /**
@@ -104,9 +120,13 @@ export class PendingCutoffs {
     if (announcement.version !== VERSION_UNCHOSEN) return;
     announcement.version = Math.max(version, NO_CUTOFF);
     for (const member of announcement.told) this.send(announcement, member, now);
+    if (announcement.prefixes.length > 0) return;
+    this.#latestClear = { version: Math.max(this.#latestClear.version, version), wallMs: now.wallMs };
     if (!isAll(announcement)) return;
-    this.#versionOfAll = Math.max(this.#versionOfAll, version);
-    // The clears that follow, and so all later writes, must lie above it.
+    this.#ofAll = {
+      version: Math.max(this.#ofAll.version, version),
+      untilMs: now.monoMs + 2 * PENDING_MS_MAX,
+    };
     this.#parts.clock.observe(version, now.wallMs);
   }
 
@@ -140,6 +160,7 @@ export class PendingCutoffs {
 
   /** Drops the announcements that are too old, or whose cutoff the store has applied. */
   review(now: Now): void {
+    if (now.monoMs > this.#ofAll.untilMs) this.#ofAll = NO_CLEAR;
     this.#pending = this.#pending.filter(
       (each) =>
         each.untilMs > now.monoMs &&

@@ -62,6 +62,7 @@ import { rememberedOf } from "./compute-write-effect.ts";
 import { ABOVE_HELD, type DeduplicationTable, type KnownOperation, PLAIN } from "./deduplication-table.ts";
 import type { PaxosPromises } from "./paxos-promises.ts";
 import type { PendingCutoffs } from "./pending-cutoffs.ts";
+import { TaggedWrites } from "./tagged-writes.ts";
 import type { PreparedValues } from "./write-intent-resolver.ts";
 
 export interface ReplicaParts {
@@ -92,10 +93,12 @@ const REPEATED_MS_MAX = 60_000;
 
 /** Serves the reads, writes and clears that coordinators, this node included, send to this replica. */
 export class Replica {
+  readonly tagged: TaggedWrites;
   readonly #parts: ReplicaParts;
 
   constructor(parts: ReplicaParts) {
     this.#parts = parts;
+    this.tagged = new TaggedWrites(parts.store);
   }
 
   /**
@@ -263,6 +266,7 @@ export class Replica {
     const wasInSync = slots.isInSync(slot);
     const stored = { version, attempt, number: rememberedOf(entry), wasInSync };
     operations.record(opClient, opSeq, stored, marksOf(request, from));
+    this.tagged.stored(entry);
     if (request.purpose !== "client") this.copied(entry, slot, now);
     this.#parts.onStored(entry, now);
     // The reader must not return a value that has become a tombstone here.
@@ -388,7 +392,7 @@ export class Replica {
     const isOtherRing = view.ring === undefined || request.ringId !== view.ring.id;
     const newest = slots.reduce(
       (most, slot) => Math.max(most, store.newest(slot)),
-      this.#parts.promises.newest(),
+      Math.max(this.#parts.promises.newest(), this.#parts.cutoffs.versionOfAll),
     );
     if (isOtherRing) {
       if (version !== VERSION_UNCHOSEN) for (const slot of slots) states.flagForRepair(slot);

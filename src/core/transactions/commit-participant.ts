@@ -33,6 +33,7 @@ import { FOLLOWED_MAX, SETTLED_KEYS_MAX } from "../messages/limits.ts";
 import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
 import { type Change, type Entry, VALUE_FORMAT, type WriteMode } from "../messages/values.ts";
+import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { IntentRead, PreparedValues } from "../replica/write-intent-resolver.ts";
 import {
   isSettledFrom,
@@ -108,6 +109,7 @@ export interface CommitParticipantParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly outbox: Outbox;
+  readonly cutoffs: Pick<PendingCutoffs, "stampOfClear">;
   /** The timeout for one request to other nodes, in milliseconds. */
   readonly requestMsMax: number;
   /** Routes a request to its key's replicas. `then` is called once, never synchronously. */
@@ -220,7 +222,8 @@ export class CommitParticipant implements PreparedValues {
         record,
         mayBeExpired: this.#isLost(prepared.preparedMs, at),
         // The intent's version comes from another clock than the record's, and may be the higher one.
-        mayBeCleared: cleared >= Math.min(entry.version, stampOf(prepared.preparedMs)),
+        mayBeCleared:
+          this.#parts.cutoffs.stampOfClear(cleared) >= Math.min(entry.version, stampOf(prepared.preparedMs)),
         isInvalidated: [before, { ...entry, ...prepared.after }].some((each) => this.#isInvalidated(each)),
       });
       const untilMs = at.monoMs + this.#parts.requestMsMax;
@@ -279,7 +282,7 @@ export class CommitParticipant implements PreparedValues {
   }
 
   mayBeCleared(record: string, ageMs: number, { wallMs }: Now): boolean {
-    return this.clearedVersionOf(record) > stampOf(wallMs - ageMs);
+    return this.#parts.cutoffs.stampOfClear(this.clearedVersionOf(record)) > stampOf(wallMs - ageMs);
   }
 
   /** The version of the latest clear of the record's slot that has reached this node. */

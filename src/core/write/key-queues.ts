@@ -7,8 +7,10 @@
 // front, the queue pauses until that client's `put` arrives. A reservation only affects the order of writes.
 // The version check keeps the `put` safe.
 
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { invariant } from "../../base/invariants.ts";
+import { drawVersion } from "../cluster/version-lanes.ts";
 import { DECIDED_OPERATIONS_MAX } from "../messages/limits.ts";
 import { CANCEL_RESERVATION_MS } from "../messages/special-values.ts";
 import { isRevision } from "../messages/values.ts";
@@ -165,8 +167,7 @@ export class KeyQueues {
     const queue = this.#queues.get(key);
     if (queue === undefined) return;
     if (queue.isBusy || this.#blindWriteCounts.has(key)) {
-      if (queue.waiting.length > 0)
-        queue.earlyBallot ??= { version: this.#context.clock.next(now.wallMs), drawn: now };
+      if (queue.waiting.length > 0) queue.earlyBallot ??= this.#drawBallot(key, now);
       return;
     }
     if (this.#reservations.size > 0 && this.#isReserved(key, queue)) return;
@@ -185,6 +186,10 @@ export class KeyQueues {
     queue.earlyBallot = undefined;
     if (typeof next === "function") next(done, now);
     else this.#propose(next, queue, done).start(now, { earlyBallot });
+  }
+
+  #drawBallot(key: string, now: Now): EarlyBallot {
+    return { version: drawVersion(this.#context, { key, slot: slotOfKey(key), held: 0 }, now), drawn: now };
   }
 
   #propose(changes: readonly QueuedWrite[], queue: Queue, done: () => void): PaxosProposer {

@@ -1,5 +1,6 @@
-// The writes that one Paxos proposer (`paxos-proposer.ts`) decides together: which are still open, under which
-// operation ID replicas know them, and what each is answered. Every write leaves the batch exactly once.
+// The writes that one Paxos proposer (`paxos-proposer.ts`) decides together: which are still open, under
+// which operation ID replicas know them, and what each is answered. Every write leaves the batch exactly
+// once.
 
 import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";

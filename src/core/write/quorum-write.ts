@@ -11,6 +11,7 @@
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
+import { drawVersion } from "../cluster/version-lanes.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry, Outcome } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
@@ -161,7 +162,11 @@ export class QuorumWrite implements WriteRoundOwner {
   }
 
   #nextVersion(now: Now): number {
-    return this.#context.clock.next(now.wallMs, this.#newestHeld);
+    return drawVersion(
+      this.#context,
+      { key: this.request.key, slot: this.plan.slot, held: this.#newestHeld },
+      now,
+    );
   }
 
   acknowledged(now: Now): void {

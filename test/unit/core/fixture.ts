@@ -162,6 +162,7 @@ export function makeFixture(
     startedMs: Number.NEGATIVE_INFINITY,
   });
   const transactions = new CommitParticipant({
+    cutoffs,
     ...{ store, view, outbox, requestMsMax: options.requestMsMax },
     call: (...request) => own.call(...request),
     onSettled: onStored,

@@ -11,6 +11,8 @@ import { loadHashes } from "../../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
+/** The offset of the first replica's versions. */
+const FIRST_LANE = 3;
 const ALL = ["a", "b", "c"];
 const CUTOFF = version(500);
 const BY_TAG = { tags: [[7, CUTOFF]], prefixes: [], taggedVersion: 0 } as const;
@@ -48,7 +50,7 @@ describe.each(["async", "quorum", "all"] as const)("between the steps of a remov
     trio.write(key, change, { write });
     trio.node("b").store.invalidate(BY_TAG);
 
-    expect(trio.entryIn("b", key)).toMatchObject({ value: undefined, version: version(1_000) });
+    expect(trio.entryIn("b", key)).toMatchObject({ value: undefined, version: version(1_000) + FIRST_LANE });
   });
 
   test.each([INCREMENT, TOUCH])("a plain counter does not escape a prefix or a clear by $type", (change) => {
@@ -59,7 +61,7 @@ describe.each(["async", "quorum", "all"] as const)("between the steps of a remov
     trio.node("b").store.invalidate(BY_PREFIX);
     trio.node("c").store.clear(slotOfKey(key), CUTOFF);
 
-    expect(trio.entryIn("b", key)).toMatchObject({ value: undefined, version: version(1_000) });
+    expect(trio.entryIn("b", key)).toMatchObject({ value: undefined, version: version(1_000) + FIRST_LANE });
     expect(trio.entryIn("c", key)).toEqual(trio.entryIn("b", key));
   });
 

@@ -8,6 +8,7 @@ import { stampOf } from "../../../../src/core/cluster/hybrid-clock.ts";
 import type { ClientReply } from "../../../../src/core/messages/replies.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
 import { FOUND_NOTHING } from "../../../../src/core/replica/compute-write-effect.ts";
+import { prepareChange, recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
 import { withDataVersion, withMetadata } from "../../../../src/core/shared/entry-metadata.ts";
 import { PROMISE_MS } from "../../../../src/core/shared/failover-timing.ts";
@@ -46,6 +47,40 @@ function rounds(trio: Trio): string[] {
 function promised(trio: Trio, member: string, key: string, n: number): void {
   trio.node(member).promises.make(slotOfKey(key), key, { version: version(n), origin: 99 }, trio.now.monoMs);
 }
+
+test.each([
+  { opSeq: 1, status: "stored", whose: "the same write" },
+  { opSeq: 2, status: "newer", whose: "another write" },
+])("A write-back gets $status from a replica that holds an older intent of $whose", ({ opSeq, status }) => {
+  const trio = exactTrio();
+  const { store, acceptor, view } = trio.node("b");
+  const item = { ...number("1", 1), condition: "none", ifVersion: 0, isRead: false } as const;
+  const { value, format, expiresAt } = prepareChange(item, recordKeyOf("t"), trio.now.wallMs);
+  const held = entry({ value, format, expiresAt, version: version(1), opClient: 7, opSeq: 1 });
+  store.merge(slotOfKey(held.key), held, trio.now.wallMs);
+  const basis = {
+    basis: "again",
+    baseVersion: version(2),
+    baseOrigin: 1,
+    hadValue: true,
+    operations: [],
+  } as const;
+  const message = {
+    kind: "decide",
+    id: 1,
+    ringId: view.ring!.id,
+    notAfter: trio.now.monoMs + 100,
+    ...basis,
+  } as const;
+
+  const reply = acceptor.decide(
+    { ...message, entry: { ...held, opSeq, version: version(3) } },
+    trio.node("a").view.self,
+    trio.now,
+  );
+
+  expect(reply.status).toBe(status);
+});
 
 describe("a write that the first replica has missed", () => {
   function retried(silenceFirst: (trio: Trio) => void) {
