@@ -11,6 +11,7 @@ import type { CacheError } from "../base/errors.ts";
 import { type Hashes, slotOfKey } from "../base/hashing/hash.ts";
 import type { Prng } from "../base/hashing/prng.ts";
 import { compareIds } from "../base/ids.ts";
+import { SHARED_LANE } from "../core/cluster/version-lanes.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { Machine, Now } from "../core/state-machine.ts";
@@ -75,7 +76,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     );
   }
 
-  /** Converts local wall time to the cluster's, using the latest heartbeat reply. */
+  /** Converts local wall time to the cluster's, as of the latest heartbeat reply. */
   clusterWallMs(wallMs: number): number {
     return wallMs + this.#clusterAheadMs;
   }
@@ -190,8 +191,8 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     link.heard(now.monoMs);
     if (message.kind === "claimed" && message.status === "yours") link.leaseGrantedMs = now.monoMs;
     if (message.kind === "pong") {
-      this.#clusterAheadMs = message.wallMs - now.wallMs;
-      this.#calls.direct.beat(address, message, now);
+      link.lane = message.lane ?? SHARED_LANE;
+      this.#clusterAheadMs = this.#calls.direct.beat(address, message, now) - now.wallMs;
       this.#links.pong(link, message, now, out);
       this.#resolveMismatch(link, now, out);
     } else if (message.kind === "topology") {

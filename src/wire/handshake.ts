@@ -60,6 +60,7 @@ import {
   TOPOLOGY_NEWS,
   TRANSACTIONS,
   TURNS,
+  VERSION_LANES,
   VERSION_QUERIES,
   WRITE_HISTORIES,
   ZONE_GROUPS,
@@ -127,7 +128,7 @@ const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /** The list in a hello is full, so these capabilities follow in a field that releases up to 0.8.0 ignore. */
-const APPENDED: readonly string[] = [FINGERPRINTS];
+const APPENDED: readonly string[] = [FINGERPRINTS, VERSION_LANES];
 
 /**
  * The optional features (capabilities) that this release supports. A connection uses those that both ends

@@ -40,6 +40,7 @@ import { QUERIED_KEYS_MAX } from "../core/messages/replicas.ts";
 import type { ClientReply, InvalidatedNames } from "../core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../core/messages/requests.ts";
 import type { FeedItem, FeedPlan, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
+import type { VersionLane } from "../core/messages/values.ts";
 import { FINGERPRINT_BYTES } from "../core/store/fingerprints.ts";
 import {
   address,
@@ -151,6 +152,7 @@ function schema<K extends Message["kind"]>(
       | "patch"
       | "invalidated"
       | "history"
+      | "lane"
       | "listing"
       | "differences"
       | (K extends "written" ? "expiresAt" : never)
@@ -556,6 +558,7 @@ const EXTENDED: Readonly<Record<string, Schema<Message>>> = {
   written: extended(REPLIES.written, 108, ["expiresAt", millis]),
   followed: extended(REPLIES.followed, 109, ["invalidated", invalidatedNames]),
   promised: extended(PEER.promised, 103, ["history", writeHistory]),
+  pong: extended(REPLIES.pong, 102, ["lane", struct<VersionLane>({ stride: count, offset: count })]),
   pull: extended(PEER.pull, 87, ["listing", listing]),
   pullLoaded: extended(PEER.pullLoaded, 88, ["listing", listing]),
   pulled: extended(PEER.pulled, 89, ["differences", differences]),
@@ -588,6 +591,7 @@ export function comparisonOf(message: Message): Listing | Differences | undefine
 /** The value of the field that {@link EXTENDED} adds to the message, if it has one. */
 function extensionOf(message: Message): unknown {
   if (message.kind === "written") return message.expiresAt;
+  if (message.kind === "pong") return message.lane;
   if (message.kind === "promised") return message.history;
   return message.kind === "followed" ? message.invalidated : (partOf(message) ?? comparisonOf(message));
 }

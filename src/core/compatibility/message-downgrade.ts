@@ -2,7 +2,7 @@
 // which would take it for part of the value, and adapts key scans and the change log to them.
 
 import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
-import { DATABASES, FOLLOW_RULES, HASH_ORDER, LOADS } from "../messages/capabilities.ts";
+import { DATABASES, FOLLOW_RULES, HASH_ORDER, LOADS, VERSION_LANES } from "../messages/capabilities.ts";
 import type { Message } from "../messages/message.ts";
 import type { FollowReply, GetReply, ScanReply } from "../messages/replies.ts";
 import type { Entry } from "../messages/values.ts";
@@ -21,6 +21,10 @@ export function downgradeFor<M extends Message>({ remote }: Link, message: M): M
     !remote.capabilities.includes(HASH_ORDER)
   )
     return { ...message, request: { ...message.request, after: inKeyOrder(message.request.after) } };
+  if (message.kind === "pong" && message.lane !== undefined && !remote.capabilities.includes(VERSION_LANES)) {
+    const { lane: _, ...pong } = message;
+    return pong as M;
+  }
   if (message.kind === "followed" && !remote.capabilities.includes(FOLLOW_RULES))
     return withoutRules(message) as M;
   if (!carriesMetadata(message) || remote.capabilities.includes(LOADS)) return message;

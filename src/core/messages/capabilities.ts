@@ -111,6 +111,9 @@ export const VERSION_QUERIES = "version-queries";
 /** The node hands `async` writes over to a new first replica (`coordinator/owner-handover.ts`). */
 export const OWNER_HANDOVER = "owner-handover";
 
+/** The client takes a lane for its versions from heartbeat replies (`cluster/version-lanes.ts`). */
+export const VERSION_LANES = "version-lanes";
+
 /** The node sends and accepts Paxos promises with a history (`quorum/outcome-from-histories.ts`). */
 export const WRITE_HISTORIES = "write-histories";
 

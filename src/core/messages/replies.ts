@@ -5,7 +5,7 @@ import type { MemberId, RingId } from "../../base/ids.ts";
 import type { MemberRecord } from "./members.ts";
 import type { ReplicateReply } from "./replicas.ts";
 import type { PollReply } from "./subscriptions.ts";
-import type { Outcome, ReadMode, ValueFormat, WriteMode } from "./values.ts";
+import type { Outcome, ReadMode, ValueFormat, VersionLane, WriteMode } from "./values.ts";
 
 export interface GetReply {
   readonly kind: "got";
@@ -145,6 +145,8 @@ export interface Pong {
   readonly sentMs: number;
   readonly monoMs: number;
   readonly wallMs: number;
+  /** For the fast-path writes of a client with the capability `VERSION_LANES`. */
+  readonly lane?: VersionLane | undefined;
 }
 
 /**

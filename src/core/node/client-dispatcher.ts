@@ -11,6 +11,7 @@ import type { KeyAccessReports } from "../eviction/key-access-reports.ts";
 import type { PubSubChannels } from "../feeds/pub-sub-channels.ts";
 import type { SubscriberQueues } from "../feeds/subscriber-queues.ts";
 import type { RingLifecycle } from "../lifecycle/ring-lifecycle.ts";
+import type { ClockSkewMonitor } from "../liveness/clock-skew-monitor.ts";
 import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
@@ -33,6 +34,7 @@ const SERVING_MS = 50;
 export interface ClientDispatcherParts {
   readonly options: NodeCoreOptions;
   readonly cluster: LiveClusterView;
+  readonly clockSkew: ClockSkewMonitor;
   readonly coordinator: Coordinator;
   readonly ringLifecycle: RingLifecycle;
   readonly recovery: MajorityLossRecovery;
@@ -111,8 +113,10 @@ export class ClientDispatcher {
     const { coordinator, loads, outbox } = this.#parts;
     loads.heard(client, now);
     if (request.kind === "ping") {
-      const { monoMs, wallMs } = realNow;
-      outbox.reply(client, { kind: "pong", sentMs: request.sentMs, monoMs, wallMs });
+      // Clients compute expiry times from this. After a leap, the machine's clock is the better guess.
+      const { monoMs, wallMs } = this.#parts.clockSkew.isTimeKnown(now) ? now : realNow;
+      const lane = coordinator.direct.lanes.grant(client, now);
+      outbox.reply(client, { kind: "pong", sentMs: request.sentMs, monoMs, wallMs, lane });
       return;
     }
     const replyTo = { type: "client", client, id: request.id } as const;

@@ -4,6 +4,7 @@
 import { describe, expect, test } from "vitest";
 import { ERROR_CODES } from "../../../src/base/errors.ts";
 import type { MemberId, RingId, Slot } from "../../../src/base/ids.ts";
+import { downgradeFor } from "../../../src/core/compatibility/message-downgrade.ts";
 import type { MemberRecord } from "../../../src/core/messages/members.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
@@ -504,6 +505,15 @@ test("a pull with fingerprints and its reply have their own wire numbers, and re
     expect(costOf(message).bytes).toBeGreaterThan(encodeFrame([message]).length);
   for (const message of [47, 480_000].flatMap((size) => messagesWith(new Uint8Array(size))))
     expect(decodeFrame(encodeFrame([message]), FROM_PEER).ok).toBe(false);
+});
+
+test("a pong with a lane has its own wire number, and loses the lane for a released client", () => {
+  const plain = { kind: "pong", sentMs: 1, monoMs: 2, wallMs: 3 } as const;
+  const pong = { ...plain, lane: { stride: 512, offset: 8 } };
+
+  expect(packMessage(pong)).toEqual([102, 1, 2, 3, [512, 8]]);
+  expect(decodeFrame(encodeFrame([pong]), FROM_PEER)).toEqual({ ok: true, messages: [pong] });
+  expect(downgradeFor({ remote: { capabilities: [] } } as never, pong)).toStrictEqual(plain);
 });
 
 test("a promise gets its own wire number and capability when it lists stored versions", () => {

@@ -1,0 +1,71 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Slot } from "../../../../src/base/ids.ts";
+import { FastPathVersions } from "../../../../src/client/requests/fast-path-versions.ts";
+import type { ClusterView } from "../../../../src/core/cluster/cluster-view.ts";
+import { HybridClock, stampOf, wallMsOf } from "../../../../src/core/cluster/hybrid-clock.ts";
+import { clientLanes, drawVersion, NO_LANE } from "../../../../src/core/cluster/version-lanes.ts";
+import { ClientLanes } from "../../../../src/core/write/client-lanes.ts";
+
+const WALL_MS = 1_800_000_000_000;
+const at = (monoMs: number) => ({ monoMs, wallMs: WALL_MS + monoMs });
+
+test("drawVersion gives a key no number twice, and none of a client, whatever its writers hold", () => {
+  const draw = fc.record({ node: fc.nat(7), ms: fc.nat(1), aheadMs: fc.constantFrom(-5, 0, 1, 600_000) });
+  fc.assert(
+    fc.property(fc.integer({ min: 1, max: 7 }), fc.array(draw, { size: "medium" }), (replicas, draws) => {
+      const list = [..."abcdefg"].slice(0, replicas);
+      const nodes = [...list, "out"].map((self) => ({
+        clock: new HybridClock(500),
+        view: { self, ring: { preferenceList: () => list } } as unknown as ClusterView,
+      }));
+      const versions = draws
+        .toSorted((a, b) => a.aheadMs - b.aheadMs)
+        .map(({ node, ms, aheadMs }) => {
+          const held = stampOf(WALL_MS + aheadMs);
+          const version = drawVersion(
+            nodes[node % nodes.length]!,
+            { key: "k", slot: 0 as Slot, held },
+            at(ms),
+          );
+          expect(version).toBeGreaterThan(held);
+          return version;
+        });
+
+      expect(new Set(versions).size).toBe(draws.length);
+      expect(versions.filter((version) => version % 2 === 0)).toEqual([]);
+    }),
+  );
+});
+
+test("All clients together draw distinct even numbers for a key, within the current millisecond", () => {
+  const versions = [...clientLanes()].flatMap((lane) => {
+    const client = new FastPathVersions();
+    return Array.from({ length: 10 }, () => client.next("k", lane, WALL_MS) ?? []).flat();
+  });
+
+  expect(new Set(versions).size).toBe(60 * 8 + 1_536);
+  expect(versions).toHaveLength(60 * 8 + 1_536);
+  expect(versions.filter((version) => version % 2 === 1 || wallMsOf(version) !== WALL_MS)).toEqual([]);
+});
+
+test("A client's versions of a key rise when its clock steps back, and other keys do not use its lane up", () => {
+  const [client, lane] = [new FastPathVersions(), [...clientLanes()][0]!];
+  const first = client.next("k", lane, WALL_MS)!;
+
+  for (let index = 0; index < 5_000; index++) expect(client.next(`other${index}`, lane, WALL_MS)).toBe(first);
+  expect(client.next("k", lane, WALL_MS - 3)).toBeGreaterThan(first);
+  expect(client.next("k", NO_LANE, WALL_MS + 1)).toBeUndefined();
+});
+
+test("grant keeps a client's lane, refuses the 1,597th client, and reuses a lane only after a rest", () => {
+  const lanes = new ClientLanes();
+  const granted = Array.from({ length: 1_596 }, (_, client) => lanes.grant(client, at(0)));
+
+  lanes.closed(7, at(0));
+
+  expect(granted).toEqual([...clientLanes()]);
+  expect(lanes.grant(3, at(0))).toBe(granted[3]);
+  expect(lanes.grant(2_000, at(1_000))).toBe(NO_LANE);
+  expect(lanes.grant(2_000, at(2_000))).toBe(granted[7]);
+});
