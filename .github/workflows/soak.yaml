@@ -27,6 +27,7 @@ jobs:
       # A failure prints the command that repeats it.
       - run: npm run sim -- --from "$(date +%y%m%d)000" --seeds 20 --once --workers 4 --keep-going
       - run: npm run sim -- races --seed "$(date +%y%m%d)" --runs 20
+      - run: npm run sim -- races --seed "$(date +%y%m%d)000" --seeds 200 --triples 20 --runs 40
 
   soak:
     name: The soak tier, other installers and databases

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Cache } from "../../src/client/api/cache.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
-import { RaceCluster } from "./races/cluster.ts";
+import { postdate, RaceCluster } from "./races/cluster.ts";
 
 const REMOVALS: Readonly<Record<string, (cache: Cache) => Promise<unknown>>> = {
   invalidateTags: (cache) => cache.invalidateTags("tag"),
@@ -18,7 +18,7 @@ test.each(Object.keys(REMOVALS))(
     const [caller] = cluster.callers;
     const cache = caller.caches.r1;
     await cluster.perform(caller, () => cache.set("view:early", 1, { tags: ["tag"], write: "all" }));
-    cluster.postdate("view:early");
+    postdate(cluster.world, "view:early");
 
     const values = await cluster.perform(caller, async () => {
       await REMOVALS[removal]!(cache);

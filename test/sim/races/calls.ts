@@ -6,9 +6,9 @@ import type { Kind, Options, Value } from "../../support/entry-model/model.ts";
 import type { Operands } from "../../support/entry-model/operands.ts";
 import { FLUSHES, REDIS_COMMANDS, wordsOf } from "../../support/entry-model/redis-commands.ts";
 import { SDK_CALLS, type SdkCall } from "../../support/entry-model/sdk-calls.ts";
+import type { RawRedis } from "../../support/raw-redis.ts";
 import { send } from "../../support/redis-words.ts";
 import { EPOCH_MS } from "../world/clock.ts";
-import type { Caller, Entrance } from "./cluster.ts";
 
 const MINUTE_MS = 60_000;
 /** Marks a command that runs in `MULTI`, after a read of its key. */
@@ -35,6 +35,11 @@ export const WATCHED_DELETE = "watch $key; multi; del $key; exec";
 const NO_CACHE: Cache = new Proxy((() => {}) as never, { get: () => NO_CACHE, apply: () => NO_CACHE });
 
 export type Episode = Pick<Operands, "kind" | "prefix" | "model">;
+
+export interface Ports {
+  readonly cache: Cache;
+  readonly redis: RawRedis;
+}
 
 export interface PlannedCall {
   readonly name: string;
@@ -120,15 +125,11 @@ export function prepare(start: Start, operands: Operands, cache = NO_CACHE): Pro
 }
 
 /** Makes the call, and applies it to the operands' model. */
-export async function perform(
-  { name, operands }: PlannedCall,
-  caller: Caller,
-  at: Entrance,
-): Promise<Result> {
+export async function perform({ name, operands }: PlannedCall, ports: Ports): Promise<Result> {
   const { kind, prefix } = operands;
-  const cache = name === WHOLE_CLEAR ? caller.caches[at] : caller.caches[at].view(prefix);
+  const cache = name === WHOLE_CLEAR ? ports.cache : ports.cache.view(prefix);
   const result = isCommand(kind, name)
-    ? await command(name, caller.connections[at], operands)
+    ? await command(name, ports.redis, operands)
     : await sdkCallOf(kind, name)!(cache, "a", operands).then(
         (value) => ({ text: JSON.stringify(value, withoutTimes) ?? "done", isFailure: false }),
         (error) => ({
@@ -146,11 +147,7 @@ function withoutTimes(key: string, value: unknown): unknown {
     : value;
 }
 
-async function command(
-  name: string,
-  redis: Caller["connections"]["r1"],
-  operands: Operands,
-): Promise<Result> {
+async function command(name: string, redis: RawRedis, operands: Operands): Promise<Result> {
   const { kind, key } = operands;
   const template = name.replace(IN_MULTI, "");
   applyToModel({ name, operands });

@@ -10,10 +10,9 @@ import { NO_CLIENT } from "../../../src/core/messages/special-values.ts";
 import type { WriteMode } from "../../../src/core/messages/values.ts";
 import { Ring } from "../../../src/core/ring/ring.ts";
 import { RawRedis } from "../../support/raw-redis.ts";
-import { Violation } from "../checkers/violation.ts";
 import { SimulatedApplication } from "../virtual/application.ts";
 import { type Carry, SimulatedRedisPort } from "../virtual/redis-port.ts";
-import { advance, enter, seedRandomness } from "../virtual/runtime.ts";
+import { advance, complete, seedRandomness } from "../virtual/runtime.ts";
 import { EPOCH_MS } from "../world/clock.ts";
 import type { NodeProcess } from "../world/node-process.ts";
 import { prngFor } from "../world/randomness.ts";
@@ -106,23 +105,9 @@ export class RaceCluster {
     const [caller] = this.callers;
     const key = `${this.nextPrefix()}b`;
     await this.perform(caller, () => caller.caches.r1.set(key, 1, { write: "all" }));
-    this.postdate(key);
+    postdate(this.world, key);
     await this.perform(caller, () => caller.caches.r1.clear());
     await this.wait(START_MS);
-  }
-
-  /** Gives the key's entry the version of a clock that is far ahead. */
-  postdate(key: string): void {
-    const [slot, version] = [slotOfKey(key), stampOf(EPOCH_MS + this.world.nowMs + FUTURE_MS)];
-    for (const { store, loop } of this.world.running) {
-      const entry = store!.peek(slot, key);
-      if (entry !== undefined)
-        store!.merge(
-          slot,
-          { ...entry, value: entry.value?.slice(), version, opClient: NO_CLIENT },
-          loop.now.wallMs,
-        );
-    }
   }
 
   private constructor({ write, replicas, ahead, seed }: Setting, options: ClusterOptions) {
@@ -199,16 +184,8 @@ export class RaceCluster {
   }
 
   /** Runs a caller's work to its end, on the calm network. */
-  async perform<T>({ process }: Caller, work: () => Promise<T>): Promise<T> {
-    let isOver = false;
-    const result = enter(process, work);
-    const end = () => {
-      isOver = true;
-    };
-    result.then(end, end);
-    await advance(this.world.queue, WAIT_MS_MAX, () => isOver);
-    if (!isOver) throw new Violation("liveness", "a call hangs");
-    return result;
+  perform<T>({ process }: Caller, work: () => Promise<T>): Promise<T> {
+    return complete(process, work);
   }
 
   /**
@@ -258,6 +235,20 @@ export class RaceCluster {
     const { id } = this.node(role);
     this.world.crash(id);
     this.#ports.get(id)!.resetConnections();
+  }
+}
+
+/** Gives the key's entry the version of a clock that is far ahead. */
+export function postdate(world: World, key: string): void {
+  const [slot, version] = [slotOfKey(key), stampOf(EPOCH_MS + world.nowMs + FUTURE_MS)];
+  for (const { store, loop } of world.running) {
+    const entry = store!.peek(slot, key);
+    if (entry !== undefined)
+      store!.merge(
+        slot,
+        { ...entry, value: entry.value?.slice(), version, opClient: NO_CLIENT },
+        loop.now.wallMs,
+      );
   }
 }
 

@@ -1,5 +1,5 @@
-// Judges a race: the results, the callers' reads and the final entries must fit one serial order of the calls.
-// Every departure that the manual allows has a name, so that its uses are counted.
+// Judges a race: the results, the callers' reads and the final entries must fit one serial order of the
+// calls. Every departure that the manual allows has a name, so that its uses are counted.
 
 import { isCommand, READS, WATCHED_DELETE } from "./calls.ts";
 import { roleOf } from "./cluster.ts";

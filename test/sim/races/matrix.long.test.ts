@@ -2,7 +2,7 @@ import { beforeAll, expect, test } from "vitest";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { runCrowd } from "./crowd.ts";
 import { Explorer } from "./explorer.ts";
-import { type CallClass, classesOf, drawMatrix, MODES } from "./matrix.ts";
+import { type CallClass, classesOf, drawMatrix, drawTriples, MODES } from "./matrix.ts";
 import type { Race } from "./race.ts";
 
 const hashes = await loadHashes();
@@ -39,6 +39,21 @@ test("Two calls fit a serial order or a listed exception in a crash or ring chan
   tags: "soak",
 }, async () => {
   expect(await faultsOf(drawMatrix(classes, { seed: 3, hasEvents: true }), 1)).toBe("");
+});
+
+const triplesOf = (seeds: number, from: number, options: { count: number; hasEvents?: boolean }) =>
+  Array.from({ length: seeds }, (_, index) =>
+    drawTriples(classes, { ...options, seed: from + index }),
+  ).flat();
+
+test("Three calls fit a serial order with equal, skewed and wrong clocks", async () => {
+  expect(await faultsOf(triplesOf(30, 1, { count: 12 }), 20)).toBe("");
+});
+
+test("Three calls fit a serial order or a listed exception in a crash or ring change", {
+  tags: "soak",
+}, async () => {
+  expect(await faultsOf(triplesOf(100, 100, { count: 8, hasEvents: true }), 2)).toBe("");
 });
 
 test.each([1, 2, 3, 6])(

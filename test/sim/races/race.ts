@@ -6,8 +6,24 @@ import { modelValueOf, textOf } from "../../support/entry-model/values.ts";
 import { Violation } from "../checkers/violation.ts";
 import { advance, enter, seedRandomness } from "../virtual/runtime.ts";
 import { prngFor } from "../world/randomness.ts";
-import { type Episode, isCommand, operandsOf, perform, prepare, type Result, type Start } from "./calls.ts";
-import type { Entrance, RaceCluster, RaceEvent, Setting } from "./cluster.ts";
+import {
+  type Episode,
+  isCommand,
+  operandsOf,
+  type Ports,
+  perform,
+  prepare,
+  type Result,
+  type Start,
+} from "./calls.ts";
+import {
+  type Caller,
+  type Entrance,
+  postdate,
+  type RaceCluster,
+  type RaceEvent,
+  type Setting,
+} from "./cluster.ts";
 import type { Schedule, Step } from "./deliveries.ts";
 import { callOf, maybeTakeTurn, type Order } from "./serial-orders.ts";
 
@@ -60,7 +76,10 @@ export async function runRace(cluster: RaceCluster, race: Race, schedule: Schedu
   const call = async (side: number) => {
     const [name, caller] = [race.calls[side]!, cluster.callers[callerOf(race, side)]!];
     const [calledStep, beganMs] = [deliveries.done.length, cluster.world.nowMs];
-    const result = await perform({ name, operands: operandsOf(episode, side) }, caller, race.at[side]!);
+    const result = await perform(
+      { name, operands: operandsOf(episode, side) },
+      portsOf(caller, race.at[side]!),
+    );
     const [returnedStep, tookMs] = [deliveries.done.length, cluster.world.nowMs - beganMs];
     // A command has no effect before it arrives, so it may as well have been sent just then.
     const arrival = deliveries.done.findIndex(({ link }) => link.startsWith(`${caller.process.id} `));
@@ -90,7 +109,9 @@ export function modelStatesOf({ kind, start, calls }: Race, order: Order): reado
   return states;
 }
 
-/** The model has no results, so a serial run supplies them. @throws {Violation} if it differs from the model */
+/**
+ * The model has no results, so a serial run supplies them. @throws {Violation} if it differs from the model
+ */
 export async function runSerially(
   cluster: RaceCluster,
   race: Race,
@@ -102,7 +123,7 @@ export async function runSerially(
     const [call, caller] = [callOf(turn, race.calls, episode), cluster.callers[callerOf(race, turn.side)]!];
     if (call === undefined) continue;
     results[turn.side] = (
-      await cluster.perform(caller, () => perform(call, caller, race.at[turn.side]!))
+      await cluster.perform(caller, () => perform(call, portsOf(caller, race.at[turn.side]!)))
     ).text;
     await cluster.wait(SETTLE_MS);
   }
@@ -115,6 +136,10 @@ export async function runSerially(
   return results;
 }
 
+function portsOf({ caches, connections }: Caller, at: Entrance): Ports {
+  return { cache: caches[at], redis: connections[at] };
+}
+
 async function begin(cluster: RaceCluster, { kind, start, clock }: Race): Promise<Episode> {
   const [caller] = cluster.callers;
   const episode = { kind, prefix: cluster.nextPrefix(), model: new Model() };
@@ -122,7 +147,7 @@ async function begin(cluster: RaceCluster, { kind, start, clock }: Race): Promis
   if (start === "absent") return episode;
   await cluster.perform(caller, () => prepare(start, operandsOf(episode, 0), caller.caches.r1));
   await cluster.wait(QUIET_MS);
-  if (clock === "future entry") cluster.postdate(`${episode.prefix}a`);
+  if (clock === "future entry") postdate(cluster.world, `${episode.prefix}a`);
   return episode;
 }
 
@@ -132,14 +157,19 @@ function stateOf(cluster: RaceCluster, episode: Episode): Promise<State> {
   return cluster.perform(caller, () => Promise.all([readOf("a"), readOf("b")]));
 }
 
-async function read(cache: Cache, own: string, episode: Episode, mode: "one" | "quorum"): Promise<string> {
+export async function read(
+  cache: Cache,
+  own: string,
+  episode: Episode,
+  mode: "one" | "quorum",
+): Promise<string> {
   return cache.getEntry(episode.prefix + own, { read: mode }).then(
     (entry) => describe(entry && { ...entry, value: modelValueOf(entry.value) }, episode),
     (error) => error.code,
   );
 }
 
-function modelStateOf(episode: Episode): State {
+export function modelStateOf(episode: Episode): State {
   const entryOf = (own: string) => describe(episode.model.entries.get(episode.prefix + own), episode);
   return [entryOf("a"), entryOf("b")];
 }

@@ -2,6 +2,7 @@
 // script miss its race, so the explorer also tries other orders of each.
 
 import { expect, test } from "vitest";
+import { SHARED_LANE } from "../../../src/core/cluster/version-lanes.ts";
 import { NodeCore } from "../../../src/core/node-core.ts";
 import { FIRST_REPLICA_MS } from "../../../src/core/shared/failover-timing.ts";
 import type { Input, Now } from "../../../src/core/state-machine.ts";
@@ -131,6 +132,96 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
     },
     "",
   ],
+  [
+    "SET is read back when the first replica refuses it for a transaction that then commits",
+    { calls: ["set $key $value", "transaction set"], at: ["replica", "r1", "replica"] },
+    `B > r1, B > out, r1 > r2, r1 > r3, out > r2, r2 > r1, r3 > r1, r2 > out, r1 > B, out > B, B > out,
+     out > r2, r2 > out, A > r2, out > r1, r1 > out, out > r1, r1 > r2, r1 > r3, r1 > out, r3 > r1,
+     r1 > out, out > r3, r3 > out, out > r2, out > r3, out > B, B > r1, r1 > out, r2 > r3, r2 > r1,
+     r2 > r1, r1 > r3, r3 > r2, r1 > r2, r3 > r1, r2 > r1`,
+  ],
+  [
+    "An async SETEX outlasts a transaction when both follow a version from the future",
+    {
+      write: "async",
+      replicas: 5,
+      ahead: "out",
+      clock: "future entry",
+      seed: 47,
+      calls: ["invalidateTags", "transaction increment", "setex $key $s $value"],
+      at: ["replica", "replica", "r1"],
+    },
+    `B > r5, r5 > r1, r5 > r2, r5 > r3, r5 > r4, r1 > r5, r2 > r5, r3 > r5, r4 > r5, r5 > B, B > r5,
+     r5 > out, out > r1, r1 > r2, r1 > r3, r1 > r4, r1 > r5, r2 > r1, r2 > r1, r3 > r1, r3 > r1`,
+  ],
+  [
+    "RENAME finds a key that SET has replaced just before its old tag is invalidated",
+    {
+      ahead: "none",
+      seed: 65,
+      calls: ["set $key $value", "rename $key $other", "invalidateTags"],
+      start: "tagged",
+      at: ["out", "replica", "out"],
+      follows: 0,
+    },
+    `B > r3, r3 > r1, A > out, out > r1, r1 > r2, r2 > r1, r1 > out, out > A, A > out, A > r1, out > r1,
+     out > r2, out > r3, r1 > A, r1 > out, r2 > out, r3 > out, out > A, A > out, out > r1, out > r2,
+     out > r3`,
+  ],
+  [
+    "A transaction's new tag is invalidated for good when its intent is still on its way",
+    {
+      replicas: 5,
+      seed: 13,
+      kind: "sortedSet",
+      start: "expiring",
+      calls: ["invalidateTags", "transaction set"],
+      at: ["replica", "replica"],
+    },
+    `B > r5, A > r2, r5 > r1, r5 > r2, r5 > r3, r5 > r4, r5 > out, r5 > r4, r5 > r3, r5 > r1, r2 > r4,
+     r2 > r1, r2 > r5, r2 > r3, r1 > r5, r2 > r5, r3 > r5, r4 > r5, out > r5, r4 > r5, r3 > r5, r1 > r5,
+     r5 > B, r5 > B, B > r5, r2 > out, r4 > r2, r1 > r2, r5 > r2, r5 > r2, r2 > r1, r2 > out, r1 > r2,
+     r1 > r3, r1 > r4, r1 > r5, out > r4, out > r3, out > r5, out > r1, r2 > r1, r3 > r1, r4 > r1, r5 > r1,
+     r4 > out, r3 > r2, out > r2, r2 > A, A > r2, r2 > r4, r2 > r1, r2 > r5, r2 > r3, r2 > out, r4 > r2,
+     r5 > r2, r3 > r2, out > r2, r3 > out, r5 > out, r1 > out, r1 > r2, r1 > r2, r2 > A, A > r1`,
+  ],
+  [
+    "invalidateTags returns after a plain set that adds the tag",
+    { calls: ["invalidateTags", "set", "quorum read"], at: ["out", "r1", "replica"] },
+    `B > r1, A > out, C > r2, r1 > r2, r1 > r3, out > r3, out > r1, r2 > r1, out > r2, r3 > out, r1 > out,
+     r2 > out, out > A, A > out, out > r3, out > r1`,
+  ],
+  [
+    "MULTI increments the value of its own SET when a client sets the key in the same millisecond",
+    {
+      seed: 3,
+      ahead: "none",
+      calls: ["set", "set $key $value", "multi incr $key"],
+      at: ["r1", "replica", "replica"],
+      follows: 1,
+    },
+    "B > r3, r3 > r1, r3 > r2, A > r3, r1 > r3, r2 > r3, r3 > B",
+  ],
+  [
+    "Transactions commit when the first replica's clock is two seconds ahead",
+    {
+      clock: "r1 fast",
+      calls: ["transaction set", "multi mset $key $value $other $value"],
+      at: ["r1", "replica"],
+    },
+    "",
+  ],
+  [
+    "RENAME keeps a new value after a clear of an entry from the future",
+    { clock: "future clear", calls: ["rename $key $other", "touch"], at: ["r1", "replica"] },
+    "",
+  ],
+  [
+    "A set that adds a tag returns true when a quorum read adopts its invalidated proposal",
+    { calls: ["invalidateTags", "set ifPresent", "quorum read"], at: ["out", "r1", "replica"] },
+    `B > r1, r1 > r2, A > out, out > r2, out > r3, out > r1, r2 > out, r3 > out, r1 > out, out > A,
+     A > out, out > r2, out > r3, out > r1`,
+  ],
 ];
 
 test.each(SCRIPTS)("%s", async (_, given, script) => {
@@ -199,6 +290,31 @@ test("The explorer finds a fault, and a script that repeats it, when refusals co
   expect(text).toContain("then the oldest frame first");
   expect(await broken.replay(race, text)).toBeDefined();
   expect(await explorer.replay(race, text)).toBeUndefined();
+});
+
+class LanelessNode extends NodeCore {
+  override step(input: Input, now: Now) {
+    return super
+      .step(input, now)
+      .map((effect) =>
+        effect.kind === "reply" && effect.message.kind === "pong"
+          ? { ...effect, message: { ...effect.message, lane: SHARED_LANE } }
+          : effect,
+      );
+  }
+}
+
+test("MULTI tells two clients' sets of one millisecond apart, but not if the clients share a lane", async () => {
+  const broken = new Explorer({
+    hashes: await loadHashes(),
+    createNode: (...given) => new LanelessNode(...given),
+  });
+  const calls = ["set", "set without options", "multi incr $key"];
+  const race: Race = { ...USUAL, ahead: "none", calls, at: ["r1", "r1", "replica"] };
+  const script = "A > r1, A > r3, B > r2, C > r2, r2 > r1, r1 > r3, r3 > r1";
+
+  expect(await broken.replay(race, script)).toMatchObject({ fault: "no serial order" });
+  expect(await explorer.replay(race, script)).toBeUndefined();
 });
 
 test("SET is read back when a paused first replica refuses it for a touch", async () => {

@@ -1,5 +1,5 @@
-// The serial orders with which a race is compared. Each is a list of turns. A call takes one turn, or two if the
-// manual says that it is not atomic, so every entry and result must still come from the calls themselves.
+// The serial orders with which a race is compared. Each is a list of turns. A call takes one turn, or two if
+// the manual says that it is not atomic, so every entry and result must still come from the calls themselves.
 
 import { applyToModel, type Episode, operandsOf, type PlannedCall } from "./calls.ts";
 

@@ -34,7 +34,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
 
   // Small client limits, so that calls often have to queue.
   "src/client/flow-control/congestion-window.ts": { START: 2, BATCHING_SIZE: 1, SIZE_MIN: 1 },
-  "src/client/bulk/bulk-operations.ts": { CLEARED_TOGETHER: 128 },
+  "src/client/bulk/bulk-operations.ts": { CLEARED_TOGETHER: 64 },
   "src/client/requests/read-group.ts": { GROUP_READS_MAX: 3 },
   "src/client/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,

@@ -7,6 +7,7 @@
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
+import { Violation } from "../checkers/violation.ts";
 import type { EventQueue } from "../world/event-queue.ts";
 import type { ProcessLoop } from "../world/process.ts";
 
@@ -45,6 +46,19 @@ export async function advance(queue: EventQueue, ms: number, isDone?: () => bool
       await new Promise((resolve) => process.nextTick(resolve));
     }
   } while (isDone?.() !== true && queue.step(untilMs));
+}
+
+/** Runs `work` as the process, to its end. @throws {Violation} if that takes over a minute */
+export async function complete<T>(process: VirtualProcess, work: () => Promise<T>): Promise<T> {
+  let isOver = false;
+  const result = enter(process, work);
+  const end = () => {
+    isOver = true;
+  };
+  result.then(end, end);
+  await advance(process.queue, 60_000, () => isOver);
+  if (!isOver) throw new Violation("liveness", "a call hangs");
+  return result;
 }
 
 /** Makes `Math.random` and the random functions of `node:crypto` draw from the generator, for good. */
