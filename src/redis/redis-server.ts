@@ -175,7 +175,7 @@ export class RedisServerHandle {
     this.#tracker = new Tracker(
       {
         keyspace: this.#keyspace,
-        session: (id) => this.#connections.get(id),
+        session: (id) => this.#connections.get(id)?.session,
         clientId,
         onOverflow: () => ports.onOverflow("trackedReads"),
       },
@@ -204,11 +204,11 @@ export class RedisServerHandle {
       commandOf: newCommandFinder(),
       metrics,
       nowMs,
-      onHeldUp: (connection, ms) => this.#noteHeldUp(connection, ms),
+      onHeldUp: ({ session }, ms) => this.#noteHeldUp(session.address, ms),
       wake: (connection) => this.#wake(connection),
       hold: (connection) => this.#held.add(connection),
       onClose: (connection) => {
-        this.#connections.delete(connection.id);
+        this.#connections.delete(connection.session.id);
         this.#held.delete(connection);
       },
     };
@@ -297,7 +297,7 @@ export class RedisServerHandle {
   /** Closes the connections of matching users after their in-flight requests. Clients may reconnect. */
   closeWhere(isMatch: (access: Access) => boolean): void {
     for (const connection of [...this.#connections.values()]) {
-      if (connection.access !== undefined && isMatch(connection.access)) connection.close();
+      if (connection.session.access !== undefined && isMatch(connection.session.access)) connection.close();
     }
   }
 
@@ -331,18 +331,18 @@ export class RedisServerHandle {
     }
     this.#counters.connectionsTotal++;
     const connection = new Connection(++this.#lastId, socket, this.#connectionPorts);
-    this.#connections.set(connection.id, connection);
+    this.#connections.set(connection.session.id, connection);
     if (!this.#options.credentials.isSecured) {
-      this.#options.gate.markAuthenticated(connection.address);
+      this.#options.gate.markAuthenticated(connection.session.address);
       return;
     }
     const timer = setTimeout(() => {
-      if (connection.access === undefined) connection.destroy();
+      if (connection.session.access === undefined) connection.destroy();
     }, AUTH_MS_MAX);
     socket.once("close", () => clearTimeout(timer));
   }
 
-  #noteHeldUp({ address: client }: Connection, ms: number): void {
+  #noteHeldUp(client: string, ms: number): void {
     const remedy = this.#options.isUnordered
       ? "use more connections or the SDK, because this one writes one key or hash tag, or sends commands that run alone"
       : "start the nodes with --redis-unordered, or use more connections or the SDK";
@@ -457,8 +457,8 @@ export class RedisServerHandle {
       guaranteedReplicas: () => this.#guaranteedReplicas(),
       runId: randomBytes(20).toString("hex"),
       ...{ isCluster, valueBytesMax, memoryBytes, connectionsMax, wallMs, status },
-      sessions: () => this.#connections.values(),
-      session: (id) => this.#connections.get(id),
+      sessions: () => Array.from(this.#connections.values(), ({ session }) => session),
+      session: (id) => this.#connections.get(id)?.session,
       onBug: (error) => logger.error({ err: error }, "internal error in the Redis server: please report it"),
     };
   }

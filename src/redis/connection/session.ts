@@ -1,5 +1,4 @@
 // The per-connection state of a Redis client, as command handlers, Pub/Sub and client-side caching see it.
-// `Connection` implements it.
 
 import type { Access } from "../../io/links/link.ts";
 import type { CommandSpec } from "../protocol/command-table.ts";
@@ -38,7 +37,7 @@ export interface Tracking {
 }
 
 /** The state of one connection that commands read and change. */
-export interface Session {
+export interface Session extends SessionOutput {
   readonly id: number;
   readonly address: string;
   readonly localAddress: string;
@@ -73,6 +72,10 @@ export interface Session {
   replies: "on" | "off" | "skip" | "skip next";
   /** Set while client-side caching is on (caching/tracking.ts). */
   tracking: Tracking | undefined;
+}
+
+/** What a session needs from its connection. */
+export interface SessionOutput {
   /** Runs `action` after the replies to all in-flight requests are written; immediately if there are none. */
   afterRunning(action: () => void): void;
   /** Resolves once the finished replies have been sent, or the client has been disconnected as too slow. */
@@ -81,6 +84,43 @@ export interface Session {
   push(reply: Reply): void;
   /** Closes the connection after sending the replies to its in-flight requests. */
   close(): void;
+}
+
+type Origin = Pick<Session, "id" | "address" | "localAddress" | "sinceMs" | "access">;
+
+/** Returns the state of a client that has just connected. */
+export function newSession(
+  output: SessionOutput,
+  { id, address, localAddress, sinceMs, access }: Origin,
+): Session {
+  return {
+    id,
+    address,
+    localAddress,
+    sinceMs,
+    access,
+    lastMs: sinceMs,
+    lastCommand: "",
+    protocol: 2,
+    database: 0,
+    name: "",
+    libraryName: "",
+    libraryVersion: "",
+    queue: undefined,
+    queueBytes: 0,
+    isQueueBroken: false,
+    watched: new Map(),
+    channels: new Set(),
+    patterns: new Set(),
+    shardChannels: new Set(),
+    patternsBytes: 0,
+    replies: "on",
+    tracking: undefined,
+    afterRunning: (action) => output.afterRunning(action),
+    drained: () => output.drained(),
+    push: (reply) => output.push(reply),
+    close: () => output.close(),
+  };
 }
 
 /** Whether the connection may use only subscriber commands: RESP2 cannot tell pushes from replies. */

@@ -124,6 +124,7 @@ export class SimulatedConnections {
       ...{ keyspace: this.keyspace, edits: new EditQueue(), counters: newCounters(), store: nothing },
       ...{ scripts: { run }, scriptCache: new ScriptCache(nothing), statistics: new CommandStatistics() },
       ...{ valueBytesMax: BYTES_MAX, wallMs: () => WALL_MS, onBug: console.error },
+      databases: { check: nothing },
     };
     const wake = (connection: Connection) =>
       this.queue.after(0, () => {
