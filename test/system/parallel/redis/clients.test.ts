@@ -9,6 +9,7 @@ import { type Cache, connect } from "../../../../src/index.ts";
 import { LocalCluster } from "../../../../src/local/local-cluster.ts";
 import { hasProgram, run } from "../../../support/programs.ts";
 import { CLIENT_KINDS, type ClientKind, type TestClient } from "../../../support/redis-clients.ts";
+import { HAS_REDIS_PY, PYTHON } from "../../../support/redis-failover/redis-py.ts";
 
 const NODES = 3;
 
@@ -43,11 +44,7 @@ function refusalAfter(ms: number, what: string): Promise<never> {
 
 const hasCli = await hasProgram("redis-cli", ["--version"]);
 const hasBenchmark = await hasProgram("redis-benchmark", ["--version"]);
-// Debian's Redis package is installed for Debian's own Python, which may not be the first on the PATH.
-const python = (await hasProgram("python3", ["-c", "import redis"])) ? "python3" : "/usr/bin/python3";
-const hasPython = await hasProgram(python, ["-c", "import redis"]);
 if (!hasCli) console.warn("redis-cli is missing (apt-get install redis-tools): its tests are skipped");
-if (!hasPython) console.warn("redis-py is missing (apt-get install python3-redis): its tests are skipped");
 
 describe.each([
   ["one server", false],
@@ -176,12 +173,12 @@ describe.each([
     expect(report.split("\n").filter((line) => /^"(GET|SET|INCR|MSET)/.test(line))).toHaveLength(4);
   });
 
-  test.skipIf(!hasPython)("serves redis-py", async () => {
+  test.skipIf(!HAS_REDIS_PY).each([2, 3])("serves redis-py with RESP%i", async (protocol) => {
     const [host, port] = redisAddresses(cluster)[0]!.split(":") as [string, string];
     const type = isCluster ? "redis.RedisCluster" : "redis.Redis";
     const script = `
 import redis
-r = ${type}(host="${host}", port=${port}, decode_responses=True)
+r = ${type}(host="${host}", port=${port}, decode_responses=True, protocol=${protocol})
 r.set("py", "1", px=60000)
 p = r.pipeline(transaction=False)
 for _ in range(5): p.incr("py")
@@ -190,7 +187,7 @@ print(r.object("ENCODING", "py"), r.memory_usage("py") > 0)
 ${isCluster ? "" : 's = r.pubsub(); s.subscribe("c"); s.get_message(timeout=2); r.publish("c", "hi"); print(s.get_message(timeout=2)["data"])'}
 `;
 
-    const output = await run(python, ["-c", script]);
+    const output = await run(PYTHON, ["-c", script]);
 
     expect(output).toContain(`1 True 6 ['py']\nint True`);
     if (!isCluster) expect(output).toContain("hi");
