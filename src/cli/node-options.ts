@@ -44,6 +44,7 @@ export interface NodeFlags extends SharedNodeFlags {
   readonly tlsCa?: string;
   readonly redis?: string;
   readonly redisCluster?: boolean;
+  readonly redisRedirects?: boolean;
   readonly redisUnordered?: boolean;
   readonly data?: string;
   readonly leaveOnStop?: boolean;
@@ -125,6 +126,7 @@ export function nodeArguments(flags: NodeFlags): string[] {
   const switches = {
     ...{ bootstrap: flags.bootstrap, json: flags.json },
     ...{ "redis-cluster": flags.redisCluster, "leave-on-stop": flags.leaveOnStop },
+    "redis-redirects": flags.redisRedirects,
     "redis-unordered": flags.redisUnordered,
   };
   return [
@@ -157,6 +159,7 @@ export function nodeOptions(flags: NodeFlags): NodeOptions {
     ...{ redis, redisCluster, usersFile, deadGrace, data, snapshotEvery, stopTimeout, recover },
     probation: flags.probation,
     eviction: flags.eviction,
+    redisRedirects: flags.redisRedirects,
     redisUnordered: flags.redisUnordered,
     ...secretOptions(flags.secretFile),
     tls: tlsFiles(flags),

@@ -155,6 +155,11 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#parts.clients.isServing(realNow);
   }
 
+  /** Whether half of the ring, counting this node, has answered a heartbeat within `leaseMs`. */
+  hasQuorum(realNow: Now): boolean {
+    return this.#parts.lease.isHeld(realNow);
+  }
+
   /** The SDK clients' channel subscriptions on this node. */
   get subscribers(): Subscribers {
     return this.#parts.channels;

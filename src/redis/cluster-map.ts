@@ -28,6 +28,7 @@ export class ClusterMap {
     | { readonly ring: Ring | undefined; readonly key: string; readonly nodes: readonly MapNode[] }
     | undefined;
   #addressesVersion = 0;
+  #isWithdrawn = false;
   /** Number of maps computed so far. CLUSTER INFO shows it as the epoch. */
   #epoch = 0;
 
@@ -45,6 +46,18 @@ export class ClusterMap {
     this.#addressesVersion++;
   }
 
+  /** Gives this node's slots to their next replicas, because it is about to stop. */
+  withdraw(): void {
+    this.#isWithdrawn = true;
+  }
+
+  /** The address of the slot's master; `undefined` if that is this node. */
+  otherMasterOf(slot: Slot): Address | undefined {
+    const { ring, self } = this.#view;
+    const member = ring?.preferenceList(slot).find((id) => this.#isShown(id)) ?? self;
+    return member === self ? undefined : this.#addresses.get(member);
+  }
+
   get epoch(): number {
     this.nodes();
     return this.#epoch;
@@ -53,9 +66,7 @@ export class ClusterMap {
   /** Returns this node, then the other reachable members that run a Redis server and serve slots. */
   nodes(): readonly MapNode[] {
     const { ring } = this.#view;
-    const shown = (ring?.members ?? [])
-      .map(({ id }) => id)
-      .filter((id) => id === this.#view.self || (this.#addresses.has(id) && this.#view.isUsable(id)));
+    const shown = (ring?.members ?? []).map(({ id }) => id).filter((id) => this.#isShown(id));
     const key = `${this.#addressesVersion}:${shown.join()}`;
     if (this.#made === undefined || this.#made.ring !== ring || this.#made.key !== key) {
       this.#epoch++;
@@ -72,6 +83,11 @@ export class ClusterMap {
       for (let slot = first; slot <= last; slot++) slots.push(slot as Slot);
     }
     return slots;
+  }
+
+  #isShown(member: MemberId): boolean {
+    if (member === this.#view.self) return !this.#isWithdrawn;
+    return this.#addresses.has(member) && this.#view.isUsable(member);
   }
 
   #make(ring: Ring | undefined, shown: ReadonlySet<MemberId>): readonly MapNode[] {

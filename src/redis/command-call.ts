@@ -32,6 +32,8 @@ export class Call implements Waiter {
   transaction: QueuedTransaction | undefined;
   /** The call's place in its connection's order. */
   ticket: Ticket<unknown> | undefined;
+  /** The offset in its connection's input at which the request ends. */
+  inputEnd = 0;
   /** When the command started, on a monotonic clock; `undefined` if it was refused or only queued. */
   startMs: number | undefined;
   /** Size of the values read, which may exceed the reply's size. Used to adapt the concurrency limit. */

@@ -32,7 +32,7 @@ import { CONNECTION_LIMITS } from "../io/flow-control/connection-limits.ts";
 import type { Access } from "../io/links/link.ts";
 import { storedKeyOf } from "../io/long-redis-keys.ts";
 import { ignoreError } from "../io/network/ignore-socket-error.ts";
-import { clearTimeout, setImmediate, setTimeout } from "../io/time/real-timers.ts";
+import { clearTimeout, setImmediate, setTimeout, sleep } from "../io/time/real-timers.ts";
 import { EditQueue } from "./atomic/edit-queue.ts";
 import { SlotWatch } from "./caching/slot-subscriptions.ts";
 import { Tracker } from "./caching/tracking.ts";
@@ -43,6 +43,9 @@ import { CommandStatistics } from "./command-statistics.ts";
 import { Connection, type ConnectionPorts } from "./connection/connection.ts";
 import { endSocket } from "./connection/graceful-close.ts";
 import { PushBacklog } from "./connection/push-backlog.ts";
+import { ReconnectPolicy } from "./failover/reconnect-policy.ts";
+import { Redirects } from "./failover/redirects.ts";
+import { StallCheck } from "./failover/stall-check.ts";
 import { Databases } from "./keyspace/databases.ts";
 import { KeyScan } from "./keyspace/key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace/keyspace.ts";
@@ -72,11 +75,15 @@ const ROUNDS_MAX = 64;
 const TURN_MS_MAX = 5;
 /** Idle time after which TCP keep-alive probes for a half-open connection. */
 const KEEP_ALIVE_MS = 60_000;
+/** The time for other nodes to take a stopping node off their maps, and then for its clients to do so. */
+const WITHDRAWAL_MS = 150;
+const REDIRECTING_MS = 1_000;
 
 export interface RedisServerOptions {
   readonly credentials: Credentials;
   readonly gate: ConnectionGate;
   readonly isCluster: boolean;
+  readonly hasRedirects: boolean;
   readonly isUnordered: boolean;
   readonly valueBytesMax: number;
   readonly memoryBytes: number;
@@ -97,6 +104,10 @@ export interface RedisServerPorts
   nowMs(): number;
   /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
   wallMs(): number;
+  /** Calls {@link RedisServerHandle.stalled} now, if the node has just stalled. */
+  detectStall(): void;
+  /** Whether half of the ring has answered this node in the last seconds. */
+  hasQuorum(): boolean;
   status(): NodeStatus;
   store: Services["store"];
   /** Sends to a member or to this node, best effort. Returns false if the message cannot be sent. */
@@ -145,6 +156,7 @@ export class RedisServerHandle {
   readonly #held = new Set<Connection>();
   #holdUp: RedisHoldUp | undefined;
   #lastId = 0;
+  #isWithdrawn = false;
   #isDraining = false;
 
   /** @param address Where Redis clients reach `server`. */
@@ -185,6 +197,12 @@ export class RedisServerHandle {
     this.#connectionPorts = {
       backlog: new PushBacklog(() => this.#counters.slowReadersTotal++),
       isUnordered: options.isUnordered,
+      redirects: options.hasRedirects ? new Redirects(view, this.#map) : undefined,
+      stalls: new StallCheck({
+        detectStall: ports.detectStall,
+        connections: () => this.#connections.values(),
+      }),
+      reconnects: new ReconnectPolicy(ports.hasQuorum),
       barrier: ports.barrier,
       localSize: (key) => this.#localSize(storedKeyOf(key)),
       // A transaction always writes to a quorum, and a single node has no round trips to save.
@@ -253,7 +271,7 @@ export class RedisServerHandle {
 
   /** Announces this server's address to a member that has just connected. */
   linkUp(member: MemberId): void {
-    this.#ports.tell(member, { kind: "redisAddress", address: this.address });
+    this.#announceTo(member);
     this.#tracker.watch.linkChanged(member);
   }
 
@@ -265,11 +283,11 @@ export class RedisServerHandle {
 
   /** Handles a change of the cluster's members or of the assignment of hash slots to them. */
   clusterChanged(): void {
-    const { view, tell } = this.#ports;
+    const { view } = this.#ports;
     this.#tracker.watch.check();
+    this.#connectionPorts.redirects?.review();
     // Announce this server's address again, in case an earlier announcement was lost. It costs a few bytes.
-    for (const { id } of view.ring?.members ?? [])
-      if (id !== view.self) tell(id, { kind: "redisAddress", address: this.address });
+    for (const { id } of view.ring?.members ?? []) if (id !== view.self) this.#announceTo(id);
   }
 
   /** Handles a message from a node: its Redis address, Pub/Sub traffic, or key change notifications. */
@@ -285,6 +303,21 @@ export class RedisServerHandle {
     else if (message.kind === "shardPublish") this.#pubSub.deliverSharded(message.channel, message.payload);
     else if (message.kind === "polled") this.#notifications.heard(member, message);
     else this.#tracker.watch.heard(member, message);
+  }
+
+  /** Handles a stall of the node's event loop, during which clients may have given up. */
+  stalled(ms: number): void {
+    this.#connectionPorts.stalls.noteStall(ms);
+  }
+
+  /** With redirects, sends the clients to other nodes for a moment. Some notice a stop in no other way. */
+  async withdraw(): Promise<void> {
+    this.#isWithdrawn = true;
+    for (const member of this.#others()) this.#announceTo(member);
+    if (this.#connections.size === 0) return;
+    await sleep(WITHDRAWAL_MS);
+    this.#map.withdraw();
+    if (this.#map.nodes().length > 1) await sleep(REDIRECTING_MS);
   }
 
   /** Stops accepting connections, and closes each open connection after its in-flight requests. */
@@ -317,6 +350,13 @@ export class RedisServerHandle {
     this.#tracker.close();
   }
 
+  #announceTo(member: MemberId): void {
+    // A node without a ring would answer the clients that are redirected to it with LOADING.
+    const isLoading = this.#options.hasRedirects && this.#ports.view.ring === undefined;
+    const address = this.#isWithdrawn || isLoading ? "" : this.address;
+    this.#ports.tell(member, { kind: "redisAddress", address });
+  }
+
   #accept(socket: Socket): void {
     const limit = this.#options.gate.maybeRefuse(`${socket.remoteAddress}:${socket.remotePort}`, true);
     if (this.#isDraining || limit !== undefined) {
@@ -330,6 +370,7 @@ export class RedisServerHandle {
       return;
     }
     this.#counters.connectionsTotal++;
+    this.#connectionPorts.stalls.noteConnection();
     const connection = new Connection(++this.#lastId, socket, this.#connectionPorts);
     this.#connections.set(connection.session.id, connection);
     if (!this.#options.credentials.isSecured) {

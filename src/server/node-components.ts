@@ -246,6 +246,11 @@ export class NodeComponents {
     return this.#core.isReady;
   }
 
+  /** See {@link NodeCore.hasQuorum}. */
+  get hasQuorum(): boolean {
+    return this.#core.hasQuorum?.(readNow()) ?? true;
+  }
+
   /** The cluster ID; "" until this node has joined or created a cluster. */
   get genesisId(): string {
     return this.#core.genesisId;
@@ -259,6 +264,11 @@ export class NodeComponents {
   /** The startup error if every seed node rejected this node; otherwise `undefined`. */
   get refusal(): CacheError | undefined {
     return this.#seedDiscovery.refusal;
+  }
+
+  /** See {@link RedisServerHandle.withdraw}. */
+  async redirectRedisClients(): Promise<void> {
+    await this.#redis?.withdraw();
   }
 
   /** Rejects new requests of clients and other nodes from now on, so that they fail over. */
@@ -444,6 +454,7 @@ export class NodeComponents {
         listener.onChange();
       },
       onReleased: () => listener.onReleased(),
+      onStall: (ms) => this.#redis?.stalled(ms),
       onBeat: (lateMs, lateMsMax) => {
         this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMsMax);
         this.#dashboard.own.beat(lateMsMax);

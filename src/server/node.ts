@@ -384,6 +384,7 @@ class NodeServer implements RunningServer {
   /** Finishes in-flight requests and shuts down. Peer connections close last, to replicate final writes. */
   async #close(): Promise<void> {
     this.#logger.info({}, "stopping");
+    if (this.#options.redisRedirects && this.#bug === undefined) await this.#shell.redirectRedisClients();
     this.#http.close();
     if (this.#bug === undefined) {
       this.#shell.drain();
@@ -437,7 +438,7 @@ class NodeServer implements RunningServer {
         this.#bug === undefined
           ? { isGood: true, line: "ok" }
           : { isGood: false, line: "stopped by a bug, see the log" },
-      ready: () => this.#readiness(),
+      ready: (needsQuorum) => this.#readiness(needsQuorum),
       safe: async () => {
         const { isSafe, verdict } = await this.#shell.checkSafety();
         return { isGood: isSafe, line: verdict };
@@ -448,12 +449,14 @@ class NodeServer implements RunningServer {
     };
   }
 
-  #readiness(): Verdict {
+  #readiness(needsQuorum: boolean): Verdict {
     if ((this.#closing ?? this.#stopping) !== undefined)
       return { isGood: false, line: "not ready: stopping" };
     if (this.#shell.genesisId === "")
       return { isGood: false, line: "not ready: no cluster yet, see the log" };
     const { isReady, verdict } = this.status();
+    if (isReady && needsQuorum && !this.#shell.hasQuorum)
+      return { isGood: false, line: "not ready: this node cannot reach half of the ring" };
     return { isGood: isReady, line: isReady ? "ready" : `not ready: ${verdict}` };
   }
 

@@ -106,6 +106,11 @@ export interface NodeOptions {
    */
   readonly redisCluster?: boolean | undefined;
   /**
+   * Implies `redisCluster`, and answers `MOVED` for another node's keys, so that cluster clients follow
+   * changes of the ring. Standalone clients then no longer work. @default false
+   */
+  readonly redisRedirects?: boolean | undefined;
+  /**
    * Runs a Redis connection's commands on different keys concurrently. An application's writes and scripts
    * are then several times faster, but other clients may see them out of order. @default false
    */
@@ -214,6 +219,7 @@ export interface ResolvedNodeOptions {
   /** The Redis server's listen address; `undefined` when it is disabled. */
   readonly redis: Address | undefined;
   readonly redisCluster: boolean;
+  readonly redisRedirects: boolean;
   readonly redisUnordered: boolean;
   readonly eviction: EvictionPolicy;
   readonly secret: Secret | undefined;
@@ -257,6 +263,7 @@ const OPTION_NAMES = Object.keys({
   cluster: 0,
   redis: 0,
   redisCluster: 0,
+  redisRedirects: 0,
   redisUnordered: 0,
   eviction: 0,
   secret: 0,
@@ -337,6 +344,7 @@ export function resolveNodeOptions(
     cluster: core.clusterName,
     redis: input.redis === undefined ? undefined : redisAddress(input.redis),
     redisCluster: checkType("redisCluster", input.redisCluster ?? false, "boolean", "true or false"),
+    redisRedirects: checkType("redisRedirects", input.redisRedirects ?? false, "boolean", "true or false"),
     redisUnordered: checkType("redisUnordered", input.redisUnordered ?? false, "boolean", "true or false"),
     eviction: resolveEviction(input.eviction ?? "all"),
     secret: resolveSecret(input.secret),
@@ -381,6 +389,7 @@ function checkPairs(input: NodeOptions, options: ResolvedNodeOptions, seeds: rea
     throw invalidOption("advertise", "an address that others can reach", formatAddress(advertise));
   if (options.snapshotEveryMs !== SNAPSHOT_EVERY_MS_DEFAULT && options.data === undefined)
     forbid("snapshotEvery", "data is not given");
+  if (options.redisRedirects && options.redis === undefined) forbid("redisRedirects", "redis is not given");
   if (options.redisCluster && options.redis === undefined) forbid("redisCluster", "redis is not given");
   if (secret !== undefined && secretFile !== undefined) forbid("secretFile", "secret is given");
   if (secret !== undefined || secretFile !== undefined) return;

@@ -45,7 +45,8 @@ export function newRedisServer(
   const { read, write, replication } = nodeOptions;
   const options: RedisServerOptions = {
     ...{ valueBytesMax, memoryBytes, connectionsMax, read, write, credentials, gate },
-    isCluster: redisCluster,
+    isCluster: redisCluster || nodeOptions.redisRedirects,
+    hasRedirects: nodeOptions.redisRedirects,
     isUnordered: nodeOptions.redisUnordered,
     timeoutMs: replication.requestMsMax,
   };
@@ -57,6 +58,8 @@ export function newRedisServer(
     secureContext: () => credentials.tls && secureContext(credentials.tls),
     nowMs: () => readNow().monoMs,
     wallMs: () => core.wallMs(readNow()),
+    detectStall: () => void driver.look(),
+    hasQuorum: () => core.hasQuorum?.(readNow()) ?? true,
     view: core.view,
     onOverflow: (table) => core.noteOverflow?.(table),
     hasDatabases: () => store()?.invalidations.hasDatabases ?? false,

@@ -98,6 +98,15 @@ export function slotOfKey(key: string): Slot {
   return (crc16(key) & (SLOT_COUNT - 1)) as Slot;
 }
 
+/** {@link slotOfKey} for a key of any bytes. */
+export function slotOfBytes(key: Uint8Array): Slot {
+  const open = key.indexOf(0x7b);
+  const close = open === -1 ? -1 : key.indexOf(0x7d, open + 1);
+  let crc = 0;
+  for (const byte of close > open + 1 ? key.subarray(open + 1, close) : key) crc = crc16Byte(crc, byte);
+  return (crc & (SLOT_COUNT - 1)) as Slot;
+}
+
 /** Scrambles a 32-bit integer with the MurmurHash3 finaliser: each input bit affects all output bits. */
 export function mix32(value: number): number {
   let mixed = value;

@@ -29,6 +29,7 @@ interface StartOptions extends SharedNodeFlags {
   readonly port: number;
   readonly redisPort?: number;
   readonly redisCluster?: boolean;
+  readonly redisRedirects?: boolean;
   readonly redisUnordered?: boolean;
   readonly state: string;
   readonly detach?: boolean;
@@ -51,6 +52,7 @@ export function clusterStartCommand(): Command {
       { parse: integer(0, PORT_MAX) },
     ),
     option("--redis-cluster", "present the nodes to Redis clients as a Redis Cluster"),
+    option("--redis-redirects", "like --redis-cluster, and answer MOVED so that clients follow the ring"),
     option(
       "--redis-unordered",
       "run a Redis connection's commands on different keys concurrently, in any order",
@@ -68,8 +70,8 @@ export function clusterStartCommand(): Command {
 
 async function start(options: StartOptions): Promise<void> {
   checkPorts(options);
-  // Skip `--redis-cluster` when validating the flags: it needs Redis ports, which are not assigned yet.
-  await checkNodeFlags({ ...options, redisCluster: false });
+  // Skip the cluster modes when validating the flags: they need Redis ports, which are not assigned yet.
+  await checkNodeFlags({ ...options, redisCluster: false, redisRedirects: false });
   const startMs = monotonicMs();
   const { LocalCluster } = await import("../../local/local-cluster.ts");
   await untilInterrupted(async (signal) => {
@@ -81,6 +83,7 @@ async function start(options: StartOptions): Promise<void> {
       nodeArguments: [
         ...sharedNodeArguments(options),
         ...(options.redisCluster ? ["--redis-cluster"] : []),
+        ...(options.redisRedirects ? ["--redis-redirects"] : []),
         ...(options.redisUnordered ? ["--redis-unordered"] : []),
       ],
       v8Flags: givenV8Flags(process),
@@ -106,7 +109,8 @@ async function start(options: StartOptions): Promise<void> {
   });
 }
 
-function checkPorts({ nodes, port, redisPort, redisCluster }: StartOptions): void {
+function checkPorts({ nodes, port, redisPort, redisCluster, redisRedirects }: StartOptions): void {
+  if (redisRedirects && redisPort === undefined) throw new UsageError("--redis-redirects needs --redis-port");
   if (redisCluster && redisPort === undefined) throw new UsageError("--redis-cluster needs --redis-port");
   for (const [flag, first] of Object.entries({ "--port": port, "--redis-port": redisPort })) {
     if (first !== undefined && first + nodes - 1 > PORT_MAX)

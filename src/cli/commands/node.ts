@@ -28,6 +28,7 @@ export function nodeCommand(): Command {
     }),
     option("--redis <host:port>", "accept Redis clients on this address", { parse: redisAddress }),
     option("--redis-cluster", "present the nodes to Redis clients as a Redis Cluster"),
+    option("--redis-redirects", "like --redis-cluster, and answer MOVED so that clients follow the ring"),
     option(
       "--redis-unordered",
       "run a Redis connection's commands on different keys concurrently, in any order",

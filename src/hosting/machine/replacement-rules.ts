@@ -8,7 +8,7 @@
 /** A digest of the release and of each node option that is set, by name. */
 export type Configuration = Readonly<Record<string, string>>;
 
-export const REDIS_OPTIONS = ["redis", "redisCluster", "redisUnordered"] as const;
+export const REDIS_OPTIONS = ["redis", "redisCluster", "redisRedirects", "redisUnordered"] as const;
 const DATA_OPTIONS = ["data", "snapshotEvery"] as const;
 /** Options for which a cluster can refuse a node that has its name and secret. */
 export const CHECKED_OPTIONS = ["replicas", "tls"] as const;

@@ -36,7 +36,10 @@ export async function placeNode(options: NodeOptions, placement: Placement): Pro
     }
     if ((option !== "redis" && option !== "data") || options[option] === undefined) throw error;
     placement.warn(`The cache's node runs without option ${option}. ${error.message}`);
-    const dependent = option === "redis" ? "redisCluster" : "snapshotEvery";
-    return placeNode({ ...options, [option]: undefined, [dependent]: undefined }, placement);
+    const dependent =
+      option === "redis"
+        ? { redisCluster: undefined, redisRedirects: undefined }
+        : { snapshotEvery: undefined };
+    return placeNode({ ...options, [option]: undefined, ...dependent }, placement);
   }
 }

@@ -8,6 +8,8 @@ import { monotonicMs } from "../../io/time/clock.ts";
 import { sleep } from "../../io/time/real-timers.ts";
 import { asMaybeApplied } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
+import { ABANDONED, GuardedKeyspace, isAbandoned, withoutGuard } from "../failover/guarded-keyspace.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
 import { GroupDelete } from "./group-delete.ts";
 import { release, reserve } from "./key-reservations.ts";
 import { type AtomicRun, attempt, type Outcome } from "./optimistic-commit.ts";
@@ -36,7 +38,7 @@ export function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
   // Lock the keys in sorted order to avoid deadlock.
   const keys = [...new Set(atomic.writes)].sort();
   // A connection that uses WATCH or client-side caching cannot share a commit with other connections.
-  const mayShare = keys.length > 0 && atomic.watched.size === 0 && atomic.keyspace === keyspace;
+  const mayShare = keys.length > 0 && atomic.watched.size === 0 && withoutGuard(atomic.keyspace) === keyspace;
   const groups = mayShare ? (edits.groups as Map<string, Job[]>) : undefined;
   const name = JSON.stringify(keys);
   return new Promise((resolve, reject) => {
@@ -96,7 +98,11 @@ class GroupCommit {
       if (round > ROUNDS_WITHOUT_PAUSE) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));
       const reserved = this.#contended.length === 0 ? [] : await reserve(keyspace, this.#contended);
       const outcome = await attempt(
-        { ...atomic, run: (view, context) => this.#run(view, context) },
+        {
+          ...atomic,
+          keyspace: this.#guardForAll(atomic.keyspace),
+          run: (view, context) => this.#run(view, context),
+        },
         round,
         groupDelete,
       );
@@ -113,6 +119,14 @@ class GroupCommit {
       this.#contended = this.#written;
     }
     return { kind: "busy" };
+  }
+
+  /** A batch must not be written if the connection of any of its jobs is abandoned. */
+  #guardForAll(first: Keyspace): Keyspace {
+    if (!(first instanceof GuardedKeyspace)) return first;
+    return new GuardedKeyspace(first.inner, first.stalls, () =>
+      this.#jobs.slice(0, this.#count).some(({ atomic }) => isAbandoned(atomic.keyspace)),
+    );
   }
 
   /** Runs queued jobs in order on one shared view of the keys, up to the batch's size and time limits. */
@@ -135,6 +149,14 @@ class GroupCommit {
   }
 
   #settle(outcome: Outcome<readonly unknown[]>): void {
+    if (outcome.kind === "failed" && outcome.failure === ABANDONED) {
+      // Nothing was written, so the jobs of the other connections run again.
+      for (const job of this.#jobs.splice(0)) {
+        if (isAbandoned(job.atomic.keyspace)) job.resolve(outcome);
+        else this.#jobs.push(job);
+      }
+      return;
+    }
     const isTooLarge =
       outcome.kind === "several" || (outcome.kind === "failed" && outcome.failure.code === "ERR_TOO_LARGE");
     if (isTooLarge && this.#count > 1) {

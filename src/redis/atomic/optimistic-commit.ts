@@ -21,6 +21,7 @@ import { missNeedsTombstone } from "../../core/replica/restore-tombstones.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { askAll } from "../command-call.ts";
 import type { Context, Services } from "../command-context.ts";
+import { withoutGuard } from "../failover/guarded-keyspace.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { commitWrites, type Item, itemOf } from "./commit-writes.ts";
@@ -77,7 +78,10 @@ export async function attempt<T>(
   const { services } = context;
   const nowMs = services.wallMs();
   const mayGuess =
-    round === 0 && atomic.writes.length === 1 && watched.size === 0 && keyspace === services.keyspace;
+    round === 0 &&
+    atomic.writes.length === 1 &&
+    watched.size === 0 &&
+    withoutGuard(keyspace) === services.keyspace;
   let guessed: string | undefined;
   const view = new KeyView({
     nowMs,

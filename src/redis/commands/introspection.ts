@@ -44,8 +44,9 @@ const OF_GROUP: Readonly<Record<string, string>> = {
 const OF_COMMAND: Readonly<Record<string, string>> = {
   ...{ asking: "@connection", readonly: "@connection", readwrite: "@connection", wait: "@connection" },
   ...{ command: "@connection", dbsize: "@keyspace", flushall: "@keyspace", flushdb: "@keyspace" },
+  role: "@admin",
 };
-const DANGEROUS: ReadonlySet<string> = new Set(["flushall", "flushdb", "info", "keys"]);
+const DANGEROUS: ReadonlySet<string> = new Set(["flushall", "flushdb", "info", "keys", "role"]);
 
 function categoriesOf(spec: CommandSpec): readonly string[] {
   const { name, container, flags, group, subcommands } = spec;

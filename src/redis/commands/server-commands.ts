@@ -219,6 +219,7 @@ const wait: Handler = (call, { services }) => {
 
 export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
   ...{ info, wait },
+  role: () => ["master", 0, []],
   time: (_call, { services }) => timeReply(services.wallMs()),
   "config|get": configGet,
   "config|resetstat": resetStat,

@@ -173,7 +173,7 @@ async function runTransaction(transaction: Transaction): Promise<Reply> {
 }
 
 /** A script's writes are known only after it has run, so a script counts as writing all its keys. */
-function mayWrite({ spec }: Queued): boolean {
+export function mayWrite({ spec }: Queued): boolean {
   return isWrite(spec) || (spec.keyCountAt !== 0 && !spec.isReadOnly);
 }
 

@@ -11,16 +11,21 @@
 //    (`order/reply-budget.ts`). `push-backlog.ts` bounds the push messages that pile up.
 // 5. When a request fails in an outage, the writes already received behind it fail without running.
 //    Otherwise each would wait for its own deadline in turn, and could overtake the failed one.
+// 6. After a stall of the node, nothing starts until the socket has been read, and then no write if the
+//    client has closed it (`failover/stall-check.ts`).
 
 import type { Socket } from "node:net";
 import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
 import { OPEN_ACCESS } from "../../io/links/link.ts";
-import { ignoreError } from "../../io/network/ignore-socket-error.ts";
 import { fastMonotonicMs } from "../../io/time/clock.ts";
 import { clearTimeout, nextTurn, setTimeout } from "../../io/time/real-timers.ts";
 import type { Call, CallListener } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
-import { runHandler } from "../commands/transactions.ts";
+import { mayWrite, runHandler } from "../commands/transactions.ts";
+import { ClientPresence } from "../failover/client-presence.ts";
+import { ABANDONED, GuardedKeyspace } from "../failover/guarded-keyspace.ts";
+import type { ReconnectPolicy } from "../failover/reconnect-policy.ts";
+import type { Checked, StallCheck } from "../failover/stall-check.ts";
 import { ALONE } from "../order/command-claims.ts";
 import { CommandOrder } from "../order/command-order.ts";
 import { ReadWindow } from "../order/concurrency-window.ts";
@@ -38,7 +43,7 @@ import type { RequestMetrics } from "../server-dependencies.ts";
 import { endSocket } from "./graceful-close.ts";
 import type { PushBacklog } from "./push-backlog.ts";
 import { type IntakePorts, RequestIntake, type Step } from "./request-intake.ts";
-import { newSession, type Session, type SessionOutput } from "./session.ts";
+import { newSession, type Queued, type Session, type SessionOutput } from "./session.ts";
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */
 const RUNNING_MAX = 512;
@@ -64,6 +69,8 @@ const UNAUTHENTICATED_LIMITS: RequestLimits = {
 export interface ConnectionPorts extends IntakePorts {
   readonly backlog: PushBacklog;
   readonly barrier: Pick<ReadBarrier, "pass">;
+  readonly stalls: StallCheck;
+  readonly reconnects: ReconnectPolicy;
   readonly batches: BatchPolicy;
   readonly metrics: RequestMetrics;
   nowMs(): number;
@@ -79,7 +86,7 @@ export interface ConnectionPorts extends IntakePorts {
 }
 
 /** Runs the requests of one client socket and writes their replies in order. */
-export class Connection implements SessionOutput, CallListener {
+export class Connection implements SessionOutput, CallListener, Checked {
   readonly session: Session;
   readonly #socket: Socket;
   readonly #ports: ConnectionPorts;
@@ -95,7 +102,10 @@ export class Connection implements SessionOutput, CallListener {
     isClientReading: () => this.#isClientReading(),
   });
   readonly #intake: RequestIntake;
-  readonly #writes: OrderedWrites;
+  readonly #presence: ClientPresence;
+  readonly #keyspace: GuardedKeyspace;
+  /** When the connection opened, or the node last woke from a stall. */
+  #sinceMs: number;
   readonly #lookups: SharedLookups;
   readonly #holdUps: HoldUpMeter;
   /** Bytes received so far, and how many had been received at the latest outage (invariant 5). */
@@ -110,7 +120,9 @@ export class Connection implements SessionOutput, CallListener {
   #isPaused = false;
   /** Whether this connection is paused because the node has too many operations in flight (backpressure). */
   #isHeld = false;
-  /** Whether the client has half-closed. The connection ends once its requests are answered. */
+  /** Whether the client is being sent away, because this node is cut off. Its writes then fail at once. */
+  #isDismissed = false;
+  /** Whether no more input counts, as after a half-close. The connection ends once it has answered. */
   #isInputOver = false;
   #isEnding = false;
   #isClosed = false;
@@ -125,23 +137,52 @@ export class Connection implements SessionOutput, CallListener {
     });
     this.#socket = socket;
     this.#ports = ports;
-    this.#writes = this.#newOrderedWrites();
+    this.#sinceMs = ports.nowMs();
+    this.#presence = new ClientPresence(ports.stalls);
+    this.#keyspace = new GuardedKeyspace(
+      ports.services.keyspace,
+      ports.stalls,
+      () => this.#presence.isAbandoned,
+    );
     this.#lookups = new SharedLookups(ports.services.keyspace, this.#budget, ports.metrics);
-    const parts = { lookups: this.#lookups, writes: this.#writes, listener: this };
+    const parts = {
+      keyspace: this.#keyspace,
+      lookups: this.#lookups,
+      writes: this.#newOrderedWrites(),
+      listener: this,
+    };
     this.#intake = new RequestIntake(this.session, parts, ports);
     this.#holdUps = new HoldUpMeter(ports.nowMs, (ms) => ports.onHeldUp(this, ms));
     this.#context = { session: this.session, services: ports.services };
     this.#parser = new RequestParser(ports.limits);
-    const { barrier } = ports;
-    const endInput = (): void => {
-      this.#isInputOver = true;
-      this.wake();
+    this.#listen(socket);
+  }
+
+  #listen(socket: Socket): void {
+    const { barrier, stalls } = this.#ports;
+    const onClose = (handle: () => void) => (): void => {
+      this.#presence.noteClose();
+      barrier.pass(handle);
     };
-    socket.on("data", (chunk: Buffer) => barrier.pass(() => this.#receive(chunk), chunk.length));
-    socket.on("end", () => barrier.pass(endInput));
+    socket.on("data", (chunk: Buffer) => {
+      stalls.noteInput(chunk.length);
+      this.#presence.noteInput(chunk.length);
+      barrier.pass(() => this.#receive(chunk), chunk.length);
+    });
+    socket.on(
+      "end",
+      onClose(() => this.#endInput()),
+    );
+    socket.on(
+      "close",
+      onClose(() => this.#closed()),
+    );
     socket.on("drain", () => this.wake());
-    socket.on("error", ignoreError);
-    socket.on("close", () => barrier.pass(() => this.#closed()));
+    socket.on("error", () => this.#presence.noteClose());
+  }
+
+  get unparsedBytes(): number {
+    return this.#parser.pendingBytes;
   }
 
   /** Number of requests accepted and not yet answered. */
@@ -197,10 +238,7 @@ export class Connection implements SessionOutput, CallListener {
     if (call.startMs !== undefined) {
       this.#ports.services.statistics.ended(call, fastMonotonicMs() - call.startMs, this.session);
       if (!isOutageReply(call.reply)) this.#holdUps.countCommand();
-      else if (!this.#ports.isUnordered) {
-        this.#outageBytes = this.#receivedBytes;
-        this.#outageReply = call.reply;
-      }
+      else this.#noteOutage(call);
     }
     // Without a ticket, the call has ended within `#admit`, which takes care of the reply.
     if (call.ticket === undefined) return;
@@ -210,6 +248,21 @@ export class Connection implements SessionOutput, CallListener {
     // The buffer of a value reply is reused after this method returns, so write the value or copy it now.
     if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
     else call.keep();
+    this.wake();
+  }
+
+  #noteOutage(call: Call): void {
+    const { isUnordered, reconnects, stalls, nowMs } = this.#ports;
+    this.#outageReply = call.reply;
+    if (!isUnordered) this.#outageBytes = this.#receivedBytes;
+    if (this.#isDismissed || !hasEffects(call) || stalls.isRunning()) return;
+    this.#isDismissed = reconnects.maybeAdmit({ sinceMs: this.#sinceMs, nowMs: nowMs() });
+    if (this.#isDismissed) this.afterRunning(() => this.#endInput());
+  }
+
+  endStallCheck(): void {
+    this.#presence.endStallCheck();
+    this.#sinceMs = this.#ports.nowMs();
     this.wake();
   }
 
@@ -230,7 +283,7 @@ export class Connection implements SessionOutput, CallListener {
   }
 
   #receive(chunk: Buffer): void {
-    if (this.#isClosed || this.#isEnding) return;
+    if (this.#isClosed || this.#isEnding || this.#isInputOver) return;
     this.#parser.push(chunk);
     this.#lookups.noteArrival();
     this.#receivedBytes += chunk.length;
@@ -239,21 +292,30 @@ export class Connection implements SessionOutput, CallListener {
     this.wake();
   }
 
+  #endInput(): void {
+    this.#isInputOver = true;
+    this.wake();
+  }
+
   #process(): void {
+    if (this.#ports.stalls.isRunning()) {
+      this.#readOrPause(!this.#ports.stalls.isReadingAhead);
+      return;
+    }
     this.#lookups.resume();
     while (!this.#isClosed) {
       const hasProgressed = this.#order.hasReady ? this.#maybeStartReady() : this.#maybeAdmitNext();
       if (!hasProgressed) break;
     }
     this.#holdUps.update(this.#isWaitingForOrder());
-    this.#readOrPause();
+    this.#readOrPause(this.#isHeld || this.pending > 0 || this.#isOutputBackedUp());
   }
 
   #maybeStartReady(): boolean {
     const ready = this.#order.takeReady(({ call }) => this.#budget.allows(call));
     if (ready === undefined) return false;
     // Client-side caching must record each read and write.
-    if (this.session.tracking === undefined) this.#groupWrites(ready);
+    if (this.session.tracking === undefined && !this.#isDismissed) this.#groupWrites(ready);
     this.#start(ready);
     return true;
   }
@@ -267,8 +329,7 @@ export class Connection implements SessionOutput, CallListener {
   }
 
   #newOrderedWrites(): OrderedWrites {
-    const { services, batches, localSize } = this.#ports;
-    return new OrderedWrites(services.keyspace, batches, localSize);
+    return new OrderedWrites(this.#keyspace, this.#ports.batches, this.#ports.localSize);
   }
 
   #maybeAdmitNext(): boolean {
@@ -312,12 +373,13 @@ export class Connection implements SessionOutput, CallListener {
     }
     this.#ports.services.counters.commandsTotal++;
     this.#next = request === OVERSIZED ? this.#intake.refuseOversized() : this.#intake.take(request);
+    this.#next.call.inputEnd = this.#receivedBytes - this.#parser.pendingBytes;
     return true;
   }
 
   #admit(step: Step): void {
     const { call, claim } = step;
-    const isBehindOutage = this.#receivedBytes - this.#parser.pendingBytes <= this.#outageBytes;
+    const isBehindOutage = call.inputEnd <= this.#outageBytes;
     if (isBehindOutage && isWrite(call.spec)) call.done(errorOf(notRunAfter(this.#outageReply), true));
     // Fast path: a lone request that ends at once, such as a local read, never enters the order.
     const isLone = this.#running.length === 0;
@@ -332,7 +394,12 @@ export class Connection implements SessionOutput, CallListener {
     if (!isLone && call.ticket.blockers === 0) this.#start(step);
   }
 
-  #start({ call, handler }: Step): void {
+  #start({ call, handler, isGrouped }: Step): void {
+    // The write of a grouped command may be stored already.
+    if ((this.#isDismissed || this.#presence.isAbandoned) && !isGrouped && hasEffects(call)) {
+      call.done(errorOf(this.#isDismissed ? notRunAfter(this.#outageReply) : ABANDONED, true));
+      return;
+    }
     call.startMs = fastMonotonicMs();
     call.request.database = this.session.database;
     this.#lookups.reader = call;
@@ -353,6 +420,7 @@ export class Connection implements SessionOutput, CallListener {
 
   #writeReply(call: Call): void {
     this.#budget.release(call);
+    this.#presence.noteAnswer(call.inputEnd);
     const { replies } = this.session;
     // CLIENT REPLY SKIP suppresses its own reply and the reply to the next request.
     if (replies === "skip next") this.session.replies = "skip";
@@ -362,8 +430,7 @@ export class Connection implements SessionOutput, CallListener {
     this.#window.answered(Math.max(call.valueBytes, this.#writer.length - before));
   }
 
-  #readOrPause(): void {
-    const isWaiting = this.#isHeld || this.pending > 0 || this.#isOutputBackedUp();
+  #readOrPause(isWaiting: boolean): void {
     const isFull = this.#parser.pendingBytes > INPUT_BYTES_HIGH && isWaiting;
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
@@ -406,4 +473,10 @@ export class Connection implements SessionOutput, CallListener {
     if (this.session.tracking !== undefined) tracker.turnOff(this.session);
     this.#ports.onClose(this);
   }
+}
+
+/** Whether the command, or one of its transaction, may write or publish. */
+function hasEffects(call: Call): boolean {
+  const commands: readonly Queued[] = call.transaction?.queue ?? [call];
+  return commands.some((command) => mayWrite(command) || command.spec.name.endsWith("publish"));
 }

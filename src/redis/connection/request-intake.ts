@@ -4,6 +4,8 @@
 import { Call, type CallListener, STARTED_AT_ONCE } from "../command-call.ts";
 import type { Handler, Services } from "../command-context.ts";
 import type { Command } from "../command-registry.ts";
+import type { GuardedKeyspace } from "../failover/guarded-keyspace.ts";
+import type { Redirects } from "../failover/redirects.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import {
   type ClaimRules,
@@ -40,11 +42,14 @@ export interface IntakePorts {
   readonly limits: RequestLimits;
   /** Whether requests on different keys may take effect in any order. */
   readonly isUnordered: boolean;
+  /** `undefined` if the node never answers MOVED. */
+  readonly redirects: Redirects | undefined;
   commandOf(request: Request): Command | undefined;
 }
 
 /** The connection's own keyspaces, and the receiver of its calls' replies. */
 export interface IntakeParts {
+  readonly keyspace: GuardedKeyspace;
   readonly lookups: Keyspace;
   readonly writes: Keyspace;
   readonly listener: CallListener;
@@ -104,8 +109,8 @@ export class RequestIntake {
 
   #keyspaceFor({ spec, isLookup }: Command, request: Request): Keyspace {
     if (isLookup && (spec.hasOneKey || request.length - 1 <= STARTED_AT_ONCE)) return this.#parts.lookups;
-    const { services, isUnordered } = this.#ports;
-    return !isUnordered && isPlainWrite(spec, request) ? this.#parts.writes : services.keyspace;
+    const { writes, keyspace } = this.#parts;
+    return !this.#ports.isUnordered && isPlainWrite(spec, request) ? writes : keyspace;
   }
 
   /** The keyspace of a connection with client-side caching; `undefined` for any other. */
@@ -119,7 +124,7 @@ export class RequestIntake {
     // CLIENT CACHING applies to the next command, or to a whole transaction.
     const isKept = spec.container === "client" || spec.name === "multi" || this.#session.queue !== undefined;
     if (!isKept || spec.name === "exec" || spec.name === "discard") tracking.isExcepted = false;
-    return keyspace;
+    return this.#parts.keyspace.around(keyspace);
   }
 
   #claimOf(call: Call): Claim {
@@ -158,7 +163,7 @@ export class RequestIntake {
     }
     const isLoading = this.#ports.services.keyspace.view.ring === undefined;
     if (isLoading && !spec.flags.includes("loading") && !FOR_LOADING.has(spec.container)) return LOADING;
-    return undefined;
+    return this.#ports.redirects?.replyTo(spec, request);
   }
 
   #enqueue(spec: CommandSpec, request: Request): Reply {

@@ -167,6 +167,7 @@ readwrite|1|loading stale fast|0 0 0|||cluster|3.0.0|Disables read queries for a
 rename|3|write|1 2 1|RW access delete,OW update||generic|1.0.0|Rename a key
 renamenx|3|write fast|1 2 1|RW access delete,OW insert||generic|1.0.0|Rename a key, only if the new key does not exist
 reset|1|noscript loading stale fast no_auth allow_busy|0 0 0|||connection|6.2.0|Reset the connection
+role|1|noscript loading stale fast|0 0 0|||server|2.8.12|Report that this node accepts writes and has no Redis replicas
 scan|-2|readonly|0 0 0||nondeterministic_output request_policy:special|generic|2.8.0|Incrementally iterate the keys space
 script|-2||0 0 0|||scripting|2.6.0|A container for Lua scripts management commands
 script exists|-3|noscript|0 0 0||request_policy:all_shards response_policy:agg_logical_and|scripting|2.6.0|Check existence of scripts in the script cache.

@@ -105,6 +105,10 @@ export function unknownCommand(args: readonly Uint8Array[]): ErrorReply {
     return new ErrorReply(
       `ERR unknown subcommand '${latin1(args[1]!, 128)}'. Try ${name.toUpperCase()} HELP.`,
     );
+  if (name.toLowerCase() === "sentinel")
+    return new ErrorReply(
+      `ERR unknown command '${name}': Ringhold has no Sentinel. For failover, connect to one DNS name for all nodes, or use a cluster client with --redis-redirects`,
+    );
   let rest = "";
   for (const arg of args.slice(1)) {
     if (rest.length >= 128) break;

@@ -42,8 +42,8 @@ export interface Verdict {
 export interface HttpPages {
   /** Liveness probe: the process is running. */
   health(): Verdict;
-  /** Readiness probe: the node has joined a cluster and serves requests. */
-  ready(): Verdict;
+  /** Readiness probe: the node has joined a cluster and serves requests; if asked, also with a quorum. */
+  ready(needsQuorum: boolean): Verdict;
   /** Whether the cluster can lose any one node now without losing data. */
   safe(): Promise<Verdict>;
   /** The body of `/status`: any JSON-serialisable value. */
@@ -184,8 +184,11 @@ function answerTo(
     };
   }
   const { path, host } = targetOf(request);
+  const { headers, url = "" } = request;
+  const query = url.includes("?") ? url.slice(url.indexOf("?") + 1) : "";
+  const parameters = new URLSearchParams(query);
   if (path === "/healthz") return verdict(pages.health());
-  if (path === "/readyz") return verdict(pages.ready());
+  if (path === "/readyz") return verdict(pages.ready(parameters.get("quorum") === "true"));
   if (path === "/safez") return pages.safe().then(verdict);
   // DNS rebinding protection: a malicious web page can reach this port under its own domain name, without an
   // Origin header. A node without a secret listens on loopback only, so Host must name a loopback host.
@@ -204,10 +207,7 @@ function answerTo(
     return { status: 403, type: TEXT, body: "This user lacks the admin permission\n" };
   if (path === "/status")
     return { status: 200, type: "application/json", body: `${JSON.stringify(pages.status())}\n` };
-  const { headers, url = "" } = request;
-  const query = url.includes("?") ? url.slice(url.indexOf("?") + 1) : "";
   if (path === "/metrics") {
-    const parameters = new URLSearchParams(query);
     const hasDeprecated = parameters.get("deprecated") !== "false";
     const hasWholeKeys = parameters.get("keys") === "true";
     return {

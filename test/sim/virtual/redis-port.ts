@@ -37,6 +37,16 @@ class SocketEnd extends EventEmitter {
     this.#carry(chunk, () => this.peer.receive("data", chunk));
   }
 
+  end(): void {
+    this.#carry(Buffer.alloc(0), () => this.peer.receive("close"));
+  }
+
+  resume(): void {}
+
+  unref(): void {}
+
+  destroy(): void {}
+
   receive(event: "data" | "close", chunk?: Buffer): void {
     if (this.#process.isRunning) enter(this.#process, () => this.emit(event, chunk));
   }

@@ -12,6 +12,8 @@ import { newCounters } from "../../../src/redis/command-context.ts";
 import { newCommandFinder } from "../../../src/redis/command-registry.ts";
 import { CommandStatistics } from "../../../src/redis/command-statistics.ts";
 import { Connection, type ConnectionPorts } from "../../../src/redis/connection/connection.ts";
+import { ReconnectPolicy } from "../../../src/redis/failover/reconnect-policy.ts";
+import { StallCheck } from "../../../src/redis/failover/stall-check.ts";
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "../../../src/redis/keyspace/keyspace.ts";
 import { BatchPolicy } from "../../../src/redis/order/ordered-writes.ts";
 import { localFailure } from "../../../src/redis/protocol/errors.ts";
@@ -107,6 +109,8 @@ export class SimulatedConnections {
   readonly ports: ConnectionPorts;
   scriptRuns = 0;
   heldUpMs = 0;
+  hasQuorum = true;
+  readonly #connections = new Set<Connection>();
 
   constructor(
     chance: Prng,
@@ -124,6 +128,7 @@ export class SimulatedConnections {
       ...{ keyspace: this.keyspace, edits: new EditQueue(), counters: newCounters(), store: nothing },
       ...{ scripts: { run }, scriptCache: new ScriptCache(nothing), statistics: new CommandStatistics() },
       ...{ valueBytesMax: BYTES_MAX, wallMs: () => WALL_MS, onBug: console.error },
+      pubSub: { forget: nothing },
       databases: { check: nothing },
     };
     const wake = (connection: Connection) =>
@@ -140,6 +145,9 @@ export class SimulatedConnections {
         () => true,
         () => true,
       ),
+      stalls: new StallCheck({ detectStall: nothing, connections: () => this.#connections }),
+      reconnects: new ReconnectPolicy(() => this.hasQuorum),
+      onClose: (connection: Connection) => this.#connections.delete(connection),
       localSize: () => 0,
       metrics: { hotKeys: { read: nothing }, read: nothing },
       onHeldUp: (_: Connection, ms: number) => (this.heldUpMs += ms),
@@ -153,12 +161,20 @@ export class SimulatedConnections {
       const chunk = Buffer.from(bytes);
       queueMicrotask(() => peer.emit("data", chunk));
     };
-    const ends = { writableLength: 0, pause: () => {}, resume: () => {} };
-    new Connection(
+    const ends = {
+      writableLength: 0,
+      pause: () => {},
+      resume: () => {},
+      unref: () => {},
+      destroy: () => {},
+      end: () => queueMicrotask(() => client.emit("close")),
+    };
+    const connection = new Connection(
       1,
       Object.assign(server, { ...ends, write: writingTo(client) }) as unknown as Socket,
       this.ports,
     );
+    this.#connections.add(connection);
     return new RawRedis(Object.assign(client, { write: writingTo(server) }) as unknown as Socket);
   }
 

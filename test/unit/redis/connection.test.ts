@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { expect, test, vi } from "vitest";
 import { Connection, type ConnectionPorts } from "../../../src/redis/connection/connection.ts";
+import { StallCheck } from "../../../src/redis/failover/stall-check.ts";
 
 test("Connection leaves in the socket what comes while the node has enough to do, and goes on reading later", async () => {
   const socket = new Duplex({ read: () => {}, write: (_chunk, _encoding, done) => done() });
@@ -10,6 +11,7 @@ test("Connection leaves in the socket what comes while the node has enough to do
   const ports = {
     services: { isSecured: false, wallMs: () => 0, keyspace, counters: {} },
     limits: { argumentsMax: 10, argumentBytesMax: 1024 * 1024, requestBytesMax: 1024 * 1024 },
+    stalls: new StallCheck({ detectStall: () => {}, connections: () => [] }),
     nowMs: () => 0,
     barrier: { pass: (handle: () => void) => handle() },
     commandOf: () => undefined,

@@ -11,7 +11,16 @@ import type { EmbeddedNode } from "../../../../src/index.ts";
 import type { NodeOptions } from "../../../../src/server/options.ts";
 import { AUTHORITY, NODE_CERTIFICATE, NODE_KEY } from "../../../support/certificates.ts";
 import { encode, RawRedis } from "../../../support/raw-redis.ts";
-import { closeDialled, closedLater, dial, replyTo, start, stopNodes } from "../../../support/redis-nodes.ts";
+import {
+  closeDialled,
+  closedLater,
+  dial,
+  PATIENT_NODE,
+  replyTo,
+  start,
+  startThree,
+  stopNodes,
+} from "../../../support/redis-nodes.ts";
 
 afterEach(closeDialled);
 afterAll(stopNodes);
@@ -387,7 +396,37 @@ describe("Redis servers of several nodes", () => {
   });
 });
 
+test("ROLE answers as a master, and SENTINEL names the ways to fail over", async () => {
+  const redis = await dial(await start());
+
+  expect(await redis.ask("role")).toBe("*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n");
+  expect(await redis.ask("SENTINEL masters")).toMatch(
+    /^-ERR unknown command .*one DNS name.*--redis-redirects/,
+  );
+});
+
 describe("A Redis server as a cluster", () => {
+  test("answers MOVED with redisRedirects, also inside MULTI and while it stops", async () => {
+    const nodes = await startThree({ ...PATIENT_NODE, redisRedirects: true });
+    const connections = await Promise.all(nodes.map(dial));
+    const replies = await Promise.all(connections.map((redis) => redis.ask("incr foo")));
+    const owner = replies.indexOf(":1\r\n");
+    const moved = `-MOVED 12182 ${nodes[owner]!.redisAddress}\r\n`;
+    const other = connections[(owner + 1) % 3]!;
+
+    expect(replies.toSpliced(owner, 1)).toEqual([moved, moved]);
+    await other.ask("multi");
+    expect(await other.ask("incr foo")).toBe(moved);
+    expect(await other.ask("exec")).toMatch(/^-EXECABORT/);
+
+    const stopped = nodes[owner]!.stop();
+    let reply = "$1\r\n1\r\n";
+    while (reply.startsWith("$")) reply = await connections[owner]!.ask("get foo");
+    const next = nodes.findIndex(({ redisAddress }) => reply === `-MOVED 12182 ${redisAddress}\r\n`);
+    expect(await connections[next]?.ask("get foo"), reply).toBe("$1\r\n1\r\n");
+    await stopped;
+  });
+
   test("runs transactions on one slot, and refuses those on several", async () => {
     const redis = await dial(await start({ redisCluster: true }));
 
@@ -478,6 +517,7 @@ describe("A Redis server with certificates", () => {
 describe("The options of a Redis server", () => {
   test.each([
     [{ redis: "nonsense:port" }, "redis"],
+    [{ redis: undefined, redisRedirects: true }, "redisRedirects"],
     [{ redis: undefined, redisCluster: true }, "redisCluster"],
   ])("are checked: %j", async (options, option) => {
     await expect(start(options)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION", details: { option } });

@@ -1,0 +1,108 @@
+// After a stall of the node, finds out which clients are still there before any command runs.
+//
+// A Redis command carries no deadline. Its client may have closed the connection, repeated the command on
+// another node and gone on, so that running it now would undo later writes. The close lies in the socket
+// behind the commands. The server therefore reads all sockets without backpressure, in rounds, until a round
+// brings little input and no connection. `client-presence.ts` draws the conclusion for each client.
+
+import { nextTurn, sleep } from "../../io/time/real-timers.ts";
+
+/** Clients do not give up sooner, and a busy node has many shorter stalls. */
+const STALL_MS_MIN = 500;
+/** Many round trips of a local network: the rest of a backlog waits on the client's machine. */
+const ROUND_MS = 20;
+/** A backlog arrives at the network's speed, and brings more than this in a round. */
+const QUIET_BYTES_MAX = 32 * 1024;
+/** After this many rounds, clients that keep sending or connecting count as present. */
+const CHECK_ROUNDS_MAX = 25;
+/** Backpressure applies again at this much unparsed input. It exceeds Linux's buffers for one connection. */
+const READ_AHEAD_BYTES_MAX = 16 * 1024 * 1024;
+
+/** A connection, as the check sees it. */
+export interface Checked {
+  readonly unparsedBytes: number;
+  wake(): void;
+  endStallCheck(): void;
+}
+
+export interface StallCheckPorts {
+  /** Makes the node call {@link StallCheck.noteStall} now, if it has just stalled. */
+  detectStall(): void;
+  connections(): Iterable<Checked>;
+}
+
+export class StallCheck {
+  readonly #ports: StallCheckPorts;
+  /** The writes that wait for the check, bounded by the connections' limits; `undefined` between checks. */
+  #waiting: (() => void)[] | undefined;
+  #endedCount = 0;
+  #roundsLeft = 0;
+  #unparsedBytes = 0;
+  #needsRound = false;
+
+  constructor(ports: StallCheckPorts) {
+    this.#ports = ports;
+  }
+
+  /** The number of checks that have ended. */
+  get endedCount(): number {
+    return this.#endedCount;
+  }
+
+  /** Whether connections should read their sockets although input is waiting. */
+  get isReadingAhead(): boolean {
+    return this.#waiting !== undefined && this.#unparsedBytes < READ_AHEAD_BYTES_MAX;
+  }
+
+  /** Whether commands and writes must wait. Reads the clock. */
+  isRunning(): boolean {
+    this.#ports.detectStall();
+    return this.#waiting !== undefined;
+  }
+
+  /** Calls `action` when the running check has ended. */
+  afterwards(action: () => void): void {
+    this.#waiting!.push(action); // a check is running
+  }
+
+  noteStall(ms: number): void {
+    if (ms < STALL_MS_MIN) return;
+    this.#roundsLeft = CHECK_ROUNDS_MAX;
+    this.#needsRound = true;
+    if (this.#waiting === undefined) void this.#run();
+  }
+
+  noteInput(bytes: number): void {
+    if (this.isRunning()) this.#unparsedBytes += bytes;
+  }
+
+  /** The listener accepts one waiting connection per turn of the event loop, so more may follow. */
+  noteConnection(): void {
+    this.#needsRound = true;
+  }
+
+  async #run(): Promise<void> {
+    const waiting: (() => void)[] = [];
+    this.#waiting = waiting;
+    this.#unparsedBytes = 0;
+    for (const connection of this.#ports.connections()) {
+      this.#unparsedBytes += connection.unparsedBytes;
+      connection.wake();
+    }
+    while (this.#needsRound && this.#roundsLeft-- > 0) await this.#readRound();
+    this.#waiting = undefined;
+    this.#endedCount++;
+    for (const connection of this.#ports.connections()) connection.endStallCheck();
+    for (const action of waiting) action();
+  }
+
+  async #readRound(): Promise<void> {
+    const bytesBefore = this.#unparsedBytes;
+    this.#needsRound = false;
+    await sleep(ROUND_MS);
+    // A busy event loop may not have polled meanwhile. It reads data in one turn, and the close in the next.
+    await nextTurn();
+    await nextTurn();
+    this.#needsRound ||= this.#unparsedBytes - bytesBefore > QUIET_BYTES_MAX;
+  }
+}
