@@ -24,6 +24,13 @@ redis:
   # Whether a connection's commands on different keys run concurrently, in any order. Set it for an application
   # that shares one Redis connection among its requests: see docs/redis.md.
   unordered: false
+  # Whether nodes act as a Redis Cluster and answer MOVED. Set it only if all Redis clients are cluster clients.
+  redirects: false
+
+readiness:
+  # Whether a node leaves the Service while it cannot reach half of the nodes, so that Redis clients reconnect to
+  # another. A last survivor then gets no new connections either, although it could serve reads.
+  quorum: false
 
 persistence:
   # Whether each node writes snapshots to a volume, so that entries survive a restart of all nodes.

@@ -83,8 +83,17 @@ describe.runIf(await hasProgram("helm", ["version"]))("helm template", () => {
     ["env: { RINGHOLD_RECOVER: never }", '"never"'],
     ["env:", '"1024mb"'],
     ["redis: { unordered: true }", '"true"'],
+    ["redis: { redirects: true }", '"true"'],
   ])("renders %s as %s", async (values, text) => {
     expect(await render(values)).toMatch(new RegExp(`value"?: ?${text}`));
+  });
+
+  test.each([
+    ["nodes: 3", "/readyz"],
+    ["readiness:", "/readyz"],
+    ["readiness: { quorum: true }", '"/readyz?quorum=true"'],
+  ])("renders %s with the readiness probe %s", async (values, path) => {
+    expect(await render(values)).toContain(`path: ${path},`);
   });
 
   test("sets a variable once, to the value of env, when the chart sets it too", async () => {

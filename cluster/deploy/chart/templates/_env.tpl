@@ -17,6 +17,9 @@
 - { name: RINGHOLD_STOP_TIMEOUT, value: "{{ int .Values.stopTimeoutSeconds }}s" }
 {{- if .Values.redis.enabled }}
 - { name: RINGHOLD_REDIS, value: "0.0.0.0:6379" }
+{{- if .Values.redis.redirects }}
+- { name: RINGHOLD_REDIS_REDIRECTS, value: "true" }
+{{- end }}
 {{- if .Values.redis.unordered }}
 - { name: RINGHOLD_REDIS_UNORDERED, value: "true" }
 {{- end }}

@@ -64,7 +64,7 @@ spec:
             periodSeconds: 2
             failureThreshold: 300
           readinessProbe:
-            httpGet: { path: /readyz, port: ringhold }
+            httpGet: { path: {{ if (.Values.readiness).quorum }}"/readyz?quorum=true"{{ else }}/readyz{{ end }}, port: ringhold }
             periodSeconds: 2
           livenessProbe:
             httpGet: { path: /healthz, port: ringhold }
