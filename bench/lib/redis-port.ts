@@ -1,4 +1,4 @@
-// Starts three nodes for clients that know only one address: the Redis port of the first.
+// Starts three nodes for Redis clients.
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,15 +21,21 @@ export async function startBehindPort(
   flags: readonly string[],
   command: string,
 ): Promise<Servers> {
+  const servers = await startWithPorts(mode === "port" ? flags : [...flags, "--redis-unordered"], command);
+  return { ...servers, addresses: servers.addresses.slice(0, 1) };
+}
+
+/** `addresses` has the Redis port of each node. */
+export async function startWithPorts(nodeArguments: readonly string[], command: string): Promise<Servers> {
   const cluster = await LocalCluster.start({
     ...{ nodes: 3, basePort: 0, redisBasePort: 0, command },
     stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-bench-")),
-    nodeArguments: mode === "port" ? flags : [...flags, "--redis-unordered"],
+    nodeArguments,
   });
   await cluster.untilSafe();
   const nodes = cluster.nodes();
   return {
-    addresses: [nodes[0]!.redisAddress!],
+    addresses: nodes.map(({ redisAddress }) => redisAddress!),
     pids: nodes.map(({ pid }) => pid!),
     stop: () => cluster.destroy(),
   };

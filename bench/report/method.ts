@@ -32,21 +32,22 @@ export const SIDE_TITLES: Readonly<Record<Side, string>> = {
 export type Runs<Result> = readonly (Result | undefined)[];
 
 /** Measures each side once in every round. A run that throws sets the exit code, and the others go on. */
-export function alternate<Name extends Side, Result>(
+export function alternate<Name extends string, Result>(
   sides: readonly Name[],
   { title, rounds }: { readonly title: string; readonly rounds: number },
   measure: (side: Name) => Promise<Result>,
-): Promise<Record<Side, Runs<Result>>> {
+): Promise<Record<Side | Name, Runs<Result>>> {
   return runInOrder(Array.from({ length: rounds }, () => sides).flat(), title, measure);
 }
 
 /** Like {@link alternate}, with one run for each entry of `order`. A side that is not in it has no runs. */
-export async function runInOrder<Name extends Side, Result>(
+export async function runInOrder<Name extends string, Result>(
   order: readonly Name[],
   title: string,
   measure: (side: Name) => Promise<Result>,
-): Promise<Record<Side, Runs<Result>>> {
-  const runs = noRuns<Result>();
+): Promise<Record<Side | Name, Runs<Result>>> {
+  const runs = noRuns() as Record<Side | Name, (Result | undefined)[]>;
+  for (const side of order) runs[side] = [];
   for (const side of order) {
     const result = await measure(side).catch((error: unknown) => {
       console.error(error);

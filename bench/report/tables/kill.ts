@@ -2,10 +2,12 @@
 
 import { formatCount } from "../../../src/base/text/text-table.ts";
 import { type FailoverResult, measureFailover } from "../../../src/benchmarks/failover.ts";
-import { startRedisCluster } from "../../../src/benchmarks/peers/start-servers.ts";
+import { type Servers, startRedisCluster } from "../../../src/benchmarks/peers/start-servers.ts";
+import { commandFile } from "../../../src/local/node-process.ts";
+import { startWithPorts } from "../../lib/redis-port.ts";
 import { TIMEOUT_MS } from "../../lib/timeout.ts";
 import { failedOf, formatFigure, spread, totalOf } from "../figures.ts";
-import { alternate, type Method, SIDE_TITLES, SIDES, type Side } from "../method.ts";
+import { alternate, type Method, OWN_SIDES, SIDE_TITLES } from "../method.ts";
 import { startServers } from "../servers.ts";
 import { summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
@@ -15,12 +17,17 @@ const WARM_UP_MS = 20_000;
 /** Long enough for Valkey to promote a replica after its node timeout. */
 const WATCH_MS = 7_000;
 
+/** Like Valkey's, the cluster client loses a node that it is connected to. The other Redis clients do not. */
+const ROWS = [...OWN_SIDES, "port-cluster", "Valkey"] as const;
+type Row = (typeof ROWS)[number];
+const TITLES = { ...SIDE_TITLES, "port-cluster": "Redis port, unordered, cluster client" };
+
 export async function measure({ rounds, scale }: Method): Promise<Table> {
-  const runs = await alternate(SIDES, { title: "kill", rounds }, (side) => kill(side, scale));
+  const runs = await alternate(ROWS, { title: "kill", rounds }, (side) => kill(side, scale));
   return {
     head: ["cache", "failed before the kill", "failed after it", "slowest call, ms", "disturbed for, ms"],
-    rows: SIDES.map((side) => [
-      SIDE_TITLES[side],
+    rows: ROWS.map((side) => [
+      TITLES[side],
       failedOf(runs[side].map((run) => run?.warmUp)),
       failedOf(runs[side]),
       spread(runs[side], (run) => run.maxMs),
@@ -40,15 +47,19 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
   };
 }
 
-async function kill(side: Side, scale: number): Promise<FailoverResult> {
-  const isPeer = side === "Valkey";
-  const servers = await (isPeer
-    ? startRedisCluster(1, ["--cluster-node-timeout", "2000"])
-    : startServers(side));
+function start(side: Row): Promise<Servers> {
+  if (side === "Valkey") return startRedisCluster(1, ["--cluster-node-timeout", "2000"]);
+  if (side === "port-cluster")
+    return startWithPorts(["--redis-redirects", "--redis-unordered"], commandFile());
+  return startServers(side);
+}
+
+async function kill(side: Row, scale: number): Promise<FailoverResult> {
+  const servers = await start(side);
   try {
     return await measureFailover(side, servers, {
       client: side === "Ringhold" ? "ringhold" : "ioredis",
-      isStandalone: !isPeer,
+      isStandalone: side !== "Valkey" && side !== "port-cluster",
       victim: 1,
       rate: 2_000,
       warmUpMs: WARM_UP_MS * scale,
