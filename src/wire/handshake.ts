@@ -46,6 +46,7 @@ import {
   HASH_ORDER,
   HEADS,
   INVALIDATE_UP_TO,
+  KEEP_PLACE,
   LOADS,
   LOCK_QUEUES,
   MERGE,
@@ -128,7 +129,7 @@ const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /** The list in a hello is full, so these capabilities follow in a field that releases up to 0.8.0 ignore. */
-const APPENDED: readonly string[] = [FINGERPRINTS, VERSION_LANES];
+const APPENDED: readonly string[] = [FINGERPRINTS, VERSION_LANES, KEEP_PLACE];
 
 /**
  * The optional features (capabilities) that this release supports. A connection uses those that both ends

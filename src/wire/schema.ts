@@ -305,6 +305,7 @@ const REQUESTS: Schemas<ClientRequest> = {
   place: schema("place", 44, { id, zone: optional(shortName), weight: optional(weight) }),
   snapshot: schema("snapshot", 111, { id }),
   recover: schema("recover", 86, { id }),
+  keepPlace: schema("keepPlace", 85, { id, member: memberId }),
   ping: schema("ping", 7, { sentMs: millis }),
   claim: schema("claim", 50, { id, key, isEarly: bool, waitMs: millis, notAfter }),
   release: schema("release", 53, { id, key, version: positive, restMs: millis }),

@@ -2,7 +2,8 @@
 // takes away its slots. The rules are strict, because a wrong eviction copies a share of all data for
 // nothing. A node evicts a member when, in its own view:
 //
-// 1. The member is in the ring and has been dead for `deadGraceMs`, or is being replaced (see below).
+// 1. The member is in the ring and has been dead for `deadGraceMs`, or is being replaced (see below). That
+//    time begins again whenever the member says that it is saving or loading its snapshot.
 // 2. At least three members (all live ones, if fewer) are *witnesses*: each has itself reported the member
 //    dead in its current incarnation. If witnesses are missing, this node asks the other members.
 // 3. A strict majority of the ring, including this node, is alive and answering now. So a minority never
@@ -69,6 +70,8 @@ export interface Candidate {
   readonly isSettled: boolean;
   /** How long this node has considered the member dead; 0 if the member is not dead. */
   readonly deadForMs: number;
+  /** The part of that time that does not count towards a grace period. @default 0 */
+  readonly excusedMs?: number;
   /** Whether the member's process has certainly ended: it announced shutdown, or its address was reused. */
   readonly isGone: boolean;
   /** The other members that also consider this member dead. */
@@ -114,7 +117,7 @@ export class MemberEvictionGuard {
   /** Since when the conditions for an eviction (grace period, witnesses, majority) have held continuously. */
   #eligibleSinceMs: number | undefined;
   readonly #isPastLease = ({ deadForMs }: Candidate): boolean => deadForMs >= this.#options.leaseMs;
-  readonly #isPastGrace = ({ deadForMs }: Candidate): boolean => deadForMs >= this.#options.deadGraceMs;
+  readonly #isPastGrace = (member: Candidate): boolean => silenceMsOf(member) >= this.#options.deadGraceMs;
 
   constructor(self: MemberId, options: MembershipOptions, replicas: number) {
     this.#self = self;
@@ -227,7 +230,9 @@ export class MemberEvictionGuard {
     const isAnyLeaving = ring.some(({ isLeaving, liveness }) => isLeaving === true && liveness === "alive");
     const spare = Math.min(this.#spareCopies, Math.floor((ring.length - 1) / 2));
 
-    const isDeploying = nowMs - this.#goneEvictedMs < this.#options.deadGraceMs;
+    const isDeploying =
+      nowMs - this.#goneEvictedMs < this.#options.deadGraceMs &&
+      gone.every((member) => silenceMsOf(member) >= this.#options.leaseMs);
     const isDue =
       (gone.length > spare || isDeploying || ring.length <= this.#replicas) && gone.every(this.#isPastLease);
     return isAnyLeaving || gone.every(this.#isPastGrace) || isDue ? gone : [];
@@ -286,6 +291,10 @@ export class MemberEvictionGuard {
     }
     return evict;
   }
+}
+
+function silenceMsOf({ deadForMs, excusedMs = 0 }: Candidate): number {
+  return deadForMs - excusedMs;
 }
 
 function remember<T>(items: T[], item: T): void {

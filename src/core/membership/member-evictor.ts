@@ -14,6 +14,8 @@ import type { Member, MemberTable } from "./member-table.ts";
 const CHECK_MS = 1_000;
 /** After this long, a member marked for eviction is evicted even if its data is still being copied. */
 const CONDEMNED_MS_MAX = 300_000;
+/** Saving and loading delay an eviction by at most this time: enough for the largest store, of 32 GiB. */
+const EXCUSED_MS_MAX = 600_000;
 /** The most live members asked for a full sync per eviction check, to confirm a death. */
 const ASKS_MAX = 3;
 
@@ -68,7 +70,7 @@ export class MemberEvictor {
     for (const id of evict) {
       const member = table.get(id);
       if (member === undefined) continue;
-      const deadForMs = nowMs - member.livenessSinceMs;
+      const deadForMs = nowMs - member.livenessSinceMs - excusedMsOf(member);
       if (!condemns || deadForMs >= options.deadGraceMs + CONDEMNED_MS_MAX) this.evict(member, step);
       else if (member.record.ringState !== "condemned") this.#setRingState(member, "condemned", step);
     }
@@ -118,6 +120,7 @@ export class MemberEvictor {
       isLeaving: ringState === "leaving",
       isSettled: settledRingId === ringId(),
       deadForMs: liveness === "dead" ? nowMs - member.livenessSinceMs : 0,
+      excusedMs: liveness === "dead" ? excusedMsOf(member) : 0,
       isGone: table.isGone(member),
     };
   }
@@ -128,4 +131,9 @@ export class MemberEvictor {
       ringState === "joining" && liveness === "alive";
     return this.#parts.table.livePeers().filter(isJoining);
   }
+}
+
+/** The time from a member's death until it last said that it is saving or loading. */
+function excusedMsOf({ busyMs, livenessSinceMs }: Member): number {
+  return Math.min(EXCUSED_MS_MAX, Math.max(0, busyMs - livenessSinceMs));
 }

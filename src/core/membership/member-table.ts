@@ -32,6 +32,8 @@ export interface Member {
   heardMs: number;
   /** When the member's address last refused a connection. */
   refusedMs: number;
+  /** When the member last said that it is saving or loading its snapshot. */
+  busyMs: number;
   /** The member that reported this member as suspect or dead; "" while alive. Gossiped with the record. */
   accuser: MemberId | "";
   suspicion: Suspicion | undefined;
@@ -237,6 +239,7 @@ export class MemberTable {
       livenessSinceMs: nowMs,
       outSinceMs: nowMs,
       refusedMs: Number.NEGATIVE_INFINITY,
+      busyMs: Number.NEGATIVE_INFINITY,
       heardMs: Number.NEGATIVE_INFINITY,
       accuser: "",
       suspicion: undefined,

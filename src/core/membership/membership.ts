@@ -276,6 +276,12 @@ export class Membership {
     if (member !== undefined) member.refusedMs = now.monoMs;
   }
 
+  /** Notes that the member is saving or loading its snapshot, which restarts its grace period. */
+  keepPlace(id: MemberId, now: Now): void {
+    const member = this.#table.get(id);
+    if (member !== undefined) member.busyMs = now.monoMs;
+  }
+
   /** Whether the member announced its own shutdown. */
   hasSaidGoodbye(id: MemberId): boolean {
     const member = this.#table.get(id);

@@ -120,6 +120,9 @@ export const WRITE_HISTORIES = "write-histories";
 /** The node compares a slot entry by entry, and sends only what differs (`repair/slot-comparison.ts`). */
 export const FINGERPRINTS = "fingerprints";
 
+/** The node keeps the place of a member that says that it is saving or loading its snapshot. */
+export const KEEP_PLACE = "keep-place";
+
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
  * choose which of them founds a cluster. Other capabilities depend only on the software release.

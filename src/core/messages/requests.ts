@@ -142,6 +142,13 @@ export interface RecoverRequest {
   readonly id: number;
 }
 
+/** Says that a member is saving or loading its snapshot. Needs the capability `keep-place`. */
+export interface KeepPlaceRequest {
+  readonly kind: "keepPlace";
+  readonly id: number;
+  readonly member: MemberId;
+}
+
 /** A heartbeat on a client or peer connection, answered with {@link Pong}. `sentMs` is sender time. */
 export interface Ping {
   readonly kind: "ping";
@@ -293,6 +300,7 @@ export type ClientRequest =
   | PlaceRequest
   | SnapshotRequest
   | RecoverRequest
+  | KeepPlaceRequest
   | ClaimRequest
   | ReleaseRequest
   | AnyInvalidateRequest

@@ -197,6 +197,10 @@ export class ClientDispatcher {
           elsewhere: false,
         });
         return;
+      case "keepPlace":
+        this.#parts.cluster.membership.keepPlace(request.member, realNow);
+        outbox.reply(client, { kind: "commanded", id: request.id });
+        return;
       case "recover":
         outbox.reply(client, this.#recover(request.id));
         return;

@@ -21,7 +21,7 @@ import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
 import { cutOffWhileJoining, evictedWhileCopying, joinAndLeave, stoppedTwin, twin } from "./membership.ts";
 import { mixedVersions, recentVersions } from "./mixed-versions.ts";
 import { nearest } from "./nearest.ts";
-import { oldSnapshots } from "./old-snapshots.ts";
+import { endlessLoad, oldSnapshots } from "./old-snapshots.ts";
 import { evictedOverwrite, overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
@@ -82,6 +82,7 @@ export const SCENARIOS: readonly Scenario[] = [
   warmResize,
   warmOneByOne,
   oldSnapshots,
+  endlessLoad,
   ...LATE_SNAPSHOT_SCENARIOS,
   asyncCrash,
   asyncOrder,

@@ -87,6 +87,26 @@ export const oldSnapshots: Scenario = {
   },
 };
 
+export const endlessLoad: Scenario = {
+  name: "endless-load",
+  title:
+    "A node says for ever that it is loading its snapshot: it keeps its place for ten minutes, and no longer.",
+  run(make, seed) {
+    const world = make({ isFull: false, node: { membership: { deadGraceMs: 10_000 } } });
+    world.bootCluster(4);
+    const member = prngFor(seed, "scenario").pick(world.running)!.id;
+    if (seed % 2 === 0) world.stop(member);
+    else world.crash(member);
+    let seconds = 0;
+    for (; !world.eventCounts.has("evicting") && seconds < 700; seconds += 5) {
+      world.run(5_000);
+      for (const node of world.running) node.ask({ kind: "keepPlace", id: 1, member }, () => {});
+    }
+    if (seconds < 600 || seconds > 630)
+      throw new Violation("liveness", `${member} kept its place for ${seconds} s`);
+  },
+};
+
 function setOf(key: string, chance: Prng): Operation {
   const ttlMs = key.includes("}-t") ? 2_000 + chance.below(8_000) : 0;
   return { f: "set", key, value: `${key}:${chance.uint32()}`, write: "quorum", ttlMs, condition: "none" };

@@ -383,6 +383,7 @@ export function usualAnswer(request: Request): ClientReply {
     case "command":
     case "place":
     case "snapshot":
+    case "keepPlace":
     case "recover":
       return { kind: "commanded", id };
   }

@@ -515,6 +515,7 @@ export const MESSAGE_ARBITRARIES = {
     fingerprints: fc.array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 4 }),
   }),
   snapshot: fc.record({ kind: kind("snapshot"), id }),
+  keepPlace: fc.record({ kind: kind("keepPlace"), id, member: memberId }),
   recover: fc.record({ kind: kind("recover"), id }),
   place: fc.record({
     kind: kind("place"),

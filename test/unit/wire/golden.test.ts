@@ -415,7 +415,7 @@ test("the numbers of kinds and error codes do not change", () => {
       "read 17, readReply 18, replicate 19, replicated 20, clearReplica 21, " +
       "clearReplicaReply 22, forward 23, forwarded 24, pull 25, pullNewer 112, pullLoaded 110, pulled 26, catchUp 27, " +
       "catchUpReply 28, probe 29, ack 30, probeRequest 31, nack 32, gossip 33, sync 34, departed 116, " +
-      "redisAddress 37, publish 38, shardPublish 118, shardListeners 119, post 115, relay 117, poll 113, polled 114, listeners 45, listening 46, overloaded 39, trackSlots 40, trackingSlots 41, trackedChanges 42, memoryInfo 122, buildInfo 120, secrets 43, snapshot 111, recover 86, place 44, " +
+      "redisAddress 37, publish 38, shardPublish 118, shardListeners 119, post 115, relay 117, poll 113, polled 114, listeners 45, listening 46, overloaded 39, trackSlots 40, trackingSlots 41, trackedChanges 42, memoryInfo 122, buildInfo 120, secrets 43, snapshot 111, keepPlace 85, recover 86, place 44, " +
       "claim 50, claimed 51, await 90, queue 92, queued 93, invalidateUpTo 57, awaited 91, follow 80, followed 81, release 53, invalidateAll 54, invalidate 55, pendingCutoff 123, invalidateRules 59, invalidateTags 58, invalidated 56, " +
       "promise 60, promised 61, decide 62, askReport 100, report 101, confirm 95, settle 63, " +
       "use 76, purged 70, purgeAck 71, absenceQuery 72, absenceReply 73, used 74, idle 79, pinnedRoom 75, " +

@@ -202,6 +202,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   countDatabase: { id: uint32, slots: slots(1024), database: isInteger(1, 15) },
   command: { id: uint32, command: among("leave", "evict"), member: shortName },
   snapshot: { id: uint32 },
+  keepPlace: { id: uint32, member: memberId },
   recover: { id: uint32 },
   place: { id: uint32, zone: or(shortName, absent), weight: or(weight, absent) },
   ping: { sentMs: millis },
