@@ -219,7 +219,11 @@ const names = { tags: list(uint32, RULES_MAX), prefixes: list(keyPart, RULES_MAX
 const invalidatedNames = struct<InvalidatedNames>(names);
 const invalidation = { id, ...names };
 const pulledSlots = { slots: slotList, digests: list(digest, SLOTS_MAX), after: keyPart };
-const listing = struct<Listing>({ fingerprints: fingerprintLists(), until: keyPart });
+const listing = struct<Listing>({
+  fingerprints: fingerprintLists(),
+  floors: list(count, SLOTS_MAX),
+  until: keyPart,
+});
 const differences = struct<Differences>({ unlisted: slotList, unmatched: listedItems(PACKED_KEY_BYTES) });
 const read = { id, ringId, key, ...operation, begunAt: millis };
 const readReply = {

@@ -287,6 +287,8 @@ export interface Pull {
 export interface Listing {
   /** For each slot that is known to differ: its fingerprints, in hash order. May be shorter than `slots`. */
   readonly fingerprints: readonly (Uint8Array | undefined)[];
+  /** In the same order: the sender would refuse the tombstone of an unlisted key up to this version. */
+  readonly floors: readonly number[];
   /** The last slot is listed up to this key; "" for all of it. */
   readonly until: string;
 }

@@ -7,7 +7,7 @@
 
 import type { Slot } from "../../base/ids.ts";
 import { PackedKeys } from "../eviction/packed-keys.ts";
-import { PULL_ENTRIES_MAX } from "../messages/limits.ts";
+import { LISTED_ENTRIES_MAX, PULL_ENTRIES_MAX } from "../messages/limits.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import { REFUSED } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
@@ -68,7 +68,8 @@ export function answerPull(
     const listed = listing?.fingerprints[index];
     if (isEntitled && listed !== undefined) {
       const until = index === pull.slots.length - 1 ? (listing?.until ?? "") : "";
-      if (!page.compare({ slot, listed: new Fingerprints(listed), after: cursor, until })) break;
+      const floor = listing?.floors[index] ?? 0;
+      if (!page.compare({ slot, listed: new Fingerprints(listed), floor, after: cursor, until })) break;
     } else if (isEntitled && !isEqual) {
       const holdsMuch = held.count > 0 && 2 * (asked?.count ?? 0) > held.count;
       if (listing !== undefined && cursor === "" && holdsMuch) unlisted.push(slot);
@@ -116,6 +117,7 @@ class Page implements DifferenceSink {
   readonly #limits: PageLimits;
   #bytes = 0;
   #visited = 0;
+  #skipped = 0;
 
   constructor({ store, used }: PullParts, limits: PageLimits) {
     this.#used = used;
@@ -158,6 +160,10 @@ class Page implements DifferenceSink {
     this.entries.push(entry);
     this.#bytes += entry.key.length + (entry.value?.length ?? 0) + 32;
     return this.#bytes < bytesMax + ANSWER_BYTES_MAX && this.entries.length < entriesMax;
+  }
+
+  skip(): boolean {
+    return ++this.#skipped <= LISTED_ENTRIES_MAX;
   }
 
   unmatched(slot: Slot, hash: number): void {

@@ -5,9 +5,12 @@
 // Invariants:
 // 1. A key hash *matches* only if each node has exactly one entry with it, in the same version. Keys whose
 //    hashes collide are therefore always sent. A match is treated like a slot with equal digests.
-// 2. Of a hash that does not match, the source sends all its entries. So it lacks any other key of that hash.
+// 2. Of a hash that it names, the source sends all its entries. So it lacks any other key of that hash.
 // 3. A large slot is compared in ranges of its hash order. A hash belongs to the range in which it begins:
 //    in the next, its remaining keys are sent, and it is not named.
+//
+// Replicas drop their tombstones in different orders. Those that an in-sync replica would refuse are not
+// sent to it, or each comparison would send them again.
 
 import type { Slot } from "../../base/ids.ts";
 import { LISTED_ENTRIES_MAX } from "../messages/limits.ts";
@@ -27,14 +30,16 @@ export interface ListingRequest {
   /** The first slot is listed from after this key. */
   readonly after: string;
   readonly wallMs: number;
+  /** Whether this node is in sync, and so takes no tombstone below a slot's floor. */
+  readonly isInSync: boolean;
 }
 
 /** Lists the differing slots. Returns as many of `slots`, from the first, as one pull has room for. */
 export function listSlots(
   store: Store,
-  { slots, differing, after, wallMs }: ListingRequest,
+  { slots, differing, after, wallMs, isInSync }: ListingRequest,
 ): { readonly slots: readonly Slot[]; readonly listing: Listing } {
-  if (differing.size === 0) return { slots, listing: { fingerprints: [], until: "" } };
+  if (differing.size === 0) return { slots, listing: { fingerprints: [], floors: [], until: "" } };
   const fingerprints: (Uint8Array | undefined)[] = [];
   let room = USUAL_LISTED_MAX;
   let until = "";
@@ -47,7 +52,8 @@ export function listSlots(
     room -= (range?.bytes.length ?? 0) / FINGERPRINT_BYTES;
     until = range?.until ?? "";
   }
-  return { slots: slots.slice(0, fingerprints.length), listing: { fingerprints, until } };
+  const floors = fingerprints.map((listed, index) => (isInSync && listed ? store.floor(slots[index]!) : 0));
+  return { slots: slots.slice(0, fingerprints.length), listing: { fingerprints, floors, until } };
 }
 
 function listRange(
@@ -83,6 +89,8 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 export interface ListedRange {
   readonly slot: Slot;
   readonly listed: Fingerprints;
+  /** See {@link Listing.floors}. */
+  readonly floor: number;
   readonly after: string;
   readonly until: string;
 }
@@ -91,6 +99,8 @@ export interface ListedRange {
 export interface DifferenceSink {
   /** Takes an entry to send. Returns whether there is room for another. */
   send(entry: Entry): boolean;
+  /** Counts an entry that is neither listed nor sent. Returns whether there is time for another. */
+  skip(): boolean;
   unmatched(slot: Slot, hash: number): void;
   /** Called once for each use of a key that the copying node has not counted. */
   used(slot: Slot, hash: number): void;
@@ -98,7 +108,7 @@ export interface DifferenceSink {
 
 /** Compares on the source. Returns the key after which to resume the slot; "" if it is complete. */
 export function compareRange(store: Store, range: ListedRange, sink: DifferenceSink): string {
-  const { slot, listed, after, until } = range;
+  const { slot, listed, floor, after, until } = range;
   const start = positionOf(store, after);
   const begunHash = after === "" ? -1 : start.hash;
   const lastHash = until === "" ? Number.POSITIVE_INFINITY : positionOf(store, until).hash;
@@ -118,8 +128,9 @@ export function compareRange(store: Store, range: ListedRange, sink: DifferenceS
       for (let uses = isListed ? listed.usesAt(next) : 0; uses < own.usesAt(index); uses++)
         sink.used(slot, hash);
       // Invariant 1.
-      const isSingle = isListed && own.endOfHash(index) === index + 1 && listed.endOfHash(next) === next + 1;
-      if (isSingle && own.matches(index, listed, next)) {
+      const isSingle = hash !== begunHash && own.endOfHash(index) === index + 1;
+      if (isSingle && !isListed && own.isTombstoneUpTo(index, floor) && sink.skip()) continue;
+      if (isSingle && isListed && listed.endOfHash(next) === next + 1 && own.matches(index, listed, next)) {
         next++;
         continue;
       }

@@ -319,7 +319,13 @@ export class SlotCopyJob {
       return;
     }
     const listed = compares
-      ? listSlots(store, { slots: due, differing, after, wallMs: now.wallMs })
+      ? listSlots(store, {
+          slots: due,
+          differing,
+          after,
+          wallMs: now.wallMs,
+          isInSync: kind === "antiEntropy",
+        })
       : undefined;
     const slots = listed?.slots ?? due;
     const id = nextId();

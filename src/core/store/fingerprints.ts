@@ -51,6 +51,12 @@ export class Fingerprints {
     return this.#view.getUint32(index * FINGERPRINT_BYTES + 12, true) >>> USES_SHIFT;
   }
 
+  isTombstoneUpTo(index: number, version: number): boolean {
+    const low = this.#view.getUint32(index * FINGERPRINT_BYTES + 8, true);
+    const high = this.#view.getUint32(index * FINGERPRINT_BYTES + 12, true);
+    return (high & IS_VALUE) === 0 && (high & (IS_VALUE - 1)) * TWO_32 + low <= version;
+  }
+
   /** The index after the fingerprints that share their key hash with the one at `index`. */
   endOfHash(index: number): number {
     let end = index + 1;

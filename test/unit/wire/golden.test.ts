@@ -489,8 +489,13 @@ test("a pull with fingerprints and its reply have their own wire numbers, and re
   const asked = { id: 1, ringId: RING, slots: [7 as Slot], digests: [{ sum: 1, count: 1 }], after: "" };
   const perSlot = { slotsDone: 0, floors: [], cleared: [], entitled: [], isSame: [] };
   const messagesWith = (bytes: Uint8Array): Message[] => [
-    { kind: "pull", ...asked, isRehearsal: true, listing: { fingerprints: [bytes], until: "k" } },
-    { kind: "pullLoaded", ...asked, listing: { fingerprints: [undefined, bytes], until: "" } },
+    {
+      kind: "pull",
+      ...asked,
+      isRehearsal: true,
+      listing: { fingerprints: [bytes], floors: [3], until: "k" },
+    },
+    { kind: "pullLoaded", ...asked, listing: { fingerprints: [undefined, bytes], floors: [], until: "" } },
     {
       ...{ kind: "pulled", id: 1, status: "ok", entries: [ENTRY], ...perSlot, after: "k", isBusy: false },
       differences: { unlisted: asked.slots, unmatched: bytes },

@@ -82,13 +82,16 @@ describe("PullQueue", () => {
     expect(source.next()).toEqual([1, 5]);
   });
 
-  test.each([0, 50])("answered leaves a round-trip time of %i ms out of the pause", (roundTripMs) => {
-    const source = makeSource(100);
-    const pauseOf = (workMs: number) =>
-      source.answered({ id: 1, slots: source.next(), sentMs: 0 }, { slotsDone: 1 }, roundTripMs + workMs);
+  test.each([0, 50])(
+    "answered leaves a round-trip time of %i ms and the target delay out of the pause",
+    (roundTripMs) => {
+      const source = makeSource(100);
+      const pauseOf = (workMs: number) =>
+        source.answered({ id: 1, slots: source.next(), sentMs: 0 }, { slotsDone: 1 }, roundTripMs + workMs);
 
-    expect([0, 3, 40].map(pauseOf)).toEqual([0, 6, 80]);
-  });
+      expect([0, 9, 13, 50].map(pauseOf)).toEqual([0, 0, 6, 80]);
+    },
+  );
 });
 
 describe("a slot that a request is waiting for", () => {

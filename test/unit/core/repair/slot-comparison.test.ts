@@ -126,6 +126,20 @@ test("a comparison sends a tombstone for a value of the same version only if the
   expect(pair.own.store.peek(slotOfKey("{a}"), "{a}live")).toMatchObject({ value: undefined });
 });
 
+test("a comparison omits a tombstone below the floor, unless the node holds a value of its key", () => {
+  const [kept, stale] = [entry({ key: "{a}kept" }), entry({ key: "{a}stale" })];
+  const tombstones = Object.entries({ "{a}dropped": 5, "{a}stale": 5, "{a}new": 6 }).map(([key, ms]) =>
+    entry({ key, version: version(ms), value: undefined }),
+  );
+  const pair = makePair({ own: [kept, stale, entry({ key: "{a}evicted" })], source: [kept, ...tombstones] });
+  pair.own.store.raiseFloor(slotOfKey("{a}"), version(5));
+
+  copy(pair);
+
+  expect(pair.own.received.entriesTotal).toBe(2);
+  expect(pair.own.store.stats()).toMatchObject({ entries: 1, tombstones: 2 });
+});
+
 test("a comparison raises a key's use count to that of the source, and no higher", () => {
   const read = entry({ key: "{a}read" });
   const slot = slotOfKey(read.key);
