@@ -21,7 +21,7 @@ export function nameByAddress(listen: Address, advertise: Address | undefined): 
 }
 
 /** The advertised address, or `undefined` if none can be chosen. Startup reports that error later. */
-function knownAddress(listen: Address, advertise: Address | undefined): Address | undefined {
+export function knownAddress(listen: Address, advertise: Address | undefined): Address | undefined {
   try {
     return advertisedAddress(listen, advertise);
   } catch {

@@ -186,7 +186,8 @@ class NodeServer implements RunningServer {
     const snapshots =
       data === undefined
         ? undefined
-        : restored && (await (await import("./snapshots.ts")).Snapshots.open(data, restored, setup));
+        : restored &&
+          (await (await import("./snapshots.ts")).Snapshots.open(data, restored, { ...setup, credentials }));
     try {
       const prepared = { ...setup, ...budget, credentials, createCore, hosting, restored, snapshots };
       return await NodeServer.#listen(prepared);

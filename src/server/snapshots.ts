@@ -2,20 +2,25 @@
 // an operator asks, and when the node stops. A failed snapshot never stops a node from serving: it shows in
 // the log, status and metrics, and the next one runs on schedule.
 
+import { formatAddress } from "../base/connection/address.ts";
 import { CacheError } from "../base/errors.ts";
 import type { NodeCore } from "../core/node-core.ts";
-import type { StopKind } from "../core/shared/warm-start.ts";
+import { mayBeBackup, type StopKind } from "../core/shared/warm-start.ts";
 import type { SnapshotsStatus } from "../core/status.ts";
 import { DataFolder, folderError } from "../disk/data-folder.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { readStopRecord, writeStopRecord } from "../disk/stop-record.ts";
 import { monotonicMs, readNow } from "../io/time/clock.ts";
 import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
+import { type KeptPlace, PlaceKeeper } from "./links/place-keeper.ts";
+import { knownAddress } from "./node-name.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import type { OpenSnapshot, RestoredStore, SnapshotsSetup } from "./restored-store.ts";
 
 const STOPPING = "This node is stopping, and will write a final snapshot";
+
+type Setup = SnapshotsSetup & Pick<KeptPlace, "credentials">;
 
 /** What the snapshot writer needs from the running node. */
 export interface SnapshotSource {
@@ -33,6 +38,7 @@ export class Snapshots {
   readonly #folder: DataFolder;
   readonly #options: ResolvedNodeOptions;
   readonly #logger: NodeLogger;
+  readonly #credentials: Setup["credentials"];
   /** How the node that wrote the loaded file stopped. */
   #previousStop: StopKind | undefined;
   #source: SnapshotSource | undefined;
@@ -46,7 +52,8 @@ export class Snapshots {
   /** Aborted when the node stops. */
   readonly #abort = new AbortController();
 
-  private constructor(folder: DataFolder, restored: RestoredStore, { options, logger }: SnapshotsSetup) {
+  private constructor(folder: DataFolder, restored: RestoredStore, { options, logger, credentials }: Setup) {
+    this.#credentials = credentials;
     this.#folder = folder;
     this.#restored = restored;
     this.#options = options;
@@ -58,13 +65,13 @@ export class Snapshots {
    *
    * @throws {CacheError} when the folder is unusable
    */
-  static async open(path: string, restored: RestoredStore, setup: SnapshotsSetup): Promise<Snapshots> {
+  static async open(path: string, restored: RestoredStore, setup: Setup): Promise<Snapshots> {
     const folder = await DataFolder.open(path, { node: setup.options.name, cluster: setup.options.cluster });
     try {
       const newest = await openNewest(folder, setup);
       const snapshots = new Snapshots(folder, restored, setup);
       if (newest !== undefined && restored.warm.genesisId === "") {
-        await restored.load(newest);
+        await snapshots.#load(newest);
         snapshots.#previousStop = restored.warm.stop;
       } else await newest?.reader.close();
       // From now on this node may acknowledge writes that the snapshot lacks.
@@ -74,6 +81,28 @@ export class Snapshots {
       await folder.close();
       throw error;
     }
+  }
+
+  async #load(snapshot: OpenSnapshot): Promise<void> {
+    const { head, file } = snapshot.reader;
+    const own = knownAddress(this.#options.listen, this.#options.advertise);
+    const isCopy = mayBeBackup(
+      { ...snapshot, ...head },
+      { writer: head.node, address: own ? formatAddress(own) : "" },
+    );
+    if (isCopy && head.members.length > 1)
+      this.#logger.info(
+        { file },
+        "the snapshot was written elsewhere: only the option join leads to its cluster",
+      );
+    const keeper = this.#keepPlace(isCopy ? { ...head, members: [] } : head);
+    await this.#restored.load(snapshot).finally(() => keeper.stop());
+  }
+
+  #keepPlace({ genesisId, members }: NonNullable<NodeCore["lineage"]>): PlaceKeeper {
+    const { name: member, cluster: clusterName, seeds } = this.#options;
+    const addresses = [...seeds, ...members.filter(({ id }) => id !== member).map(({ address }) => address)];
+    return new PlaceKeeper({ member, clusterName, genesisId, addresses, credentials: this.#credentials });
   }
 
   get status(): SnapshotsStatus {
@@ -112,9 +141,11 @@ export class Snapshots {
   async finish(lineage: NodeCore["lineage"], stop?: StopKind): Promise<CacheError | undefined> {
     this.#abort.abort();
     clearTimeout(this.#timer);
+    const keeper = lineage !== undefined && stop === "outlived" ? this.#keepPlace(lineage) : undefined;
     await this.#writing?.catch(() => {});
     await this.#resuming;
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
+    keeper?.stop();
     // A node that never ran leaves the record of the stop before it.
     const kind = this.#source === undefined ? this.#previousStop : stop;
     if (kind === "outlived" || (kind === "clean" && failure === undefined)) await this.#recordStop(kind);

@@ -1,0 +1,84 @@
+// Tells the members that this node is saving or loading its snapshot, so that they keep its place in the ring
+// (`core/membership/member-eviction-guard.ts`). The node is no member at that time, and connects as a client.
+// Rejected: keeping its port open, because a refused connection lets clients and replicas fail over at once.
+
+import type { MemberId } from "../../base/ids.ts";
+import { KEEP_PLACE } from "../../core/messages/capabilities.ts";
+import type { Message } from "../../core/messages/message.ts";
+import { clientIdentity, type Link } from "../../io/links/link.ts";
+import { dialLink } from "../../io/links/link-dial.ts";
+import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
+import type { Credentials } from "../security/credentials.ts";
+
+/** Well below any useful grace period. A snapshot that takes less time causes no connection. */
+const NOTICE_MS = 250;
+/** The limit of a dial, and the pause before the same address is dialled again. */
+const DIAL_MS = 2_000;
+
+export interface KeptPlace {
+  readonly member: MemberId;
+  readonly clusterName: string;
+  readonly genesisId: string;
+  /** Where to begin. A node that answers names the other members. */
+  readonly addresses: readonly string[];
+  readonly credentials: Pick<Credentials, "secrets" | "tls">;
+}
+
+/** Sends its notices from its construction until {@link PlaceKeeper.stop}. */
+export class PlaceKeeper {
+  readonly #place: KeptPlace;
+  /** For each address: its link, or the time until it is dialled. */
+  readonly #targets: Map<string, Link | number>;
+  readonly #abort = new AbortController();
+  readonly #timer = setInterval(() => this.#notify(), NOTICE_MS).unref();
+  #lastId = 0;
+
+  constructor(place: KeptPlace) {
+    this.#place = place;
+    this.#targets = new Map(place.addresses.map((address) => [address, 0]));
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+    this.#abort.abort();
+    for (const target of this.#targets.values()) if (typeof target !== "number") target.close();
+  }
+
+  #notify(): void {
+    for (const [address, target] of this.#targets) {
+      if (typeof target !== "number") this.#send(target);
+      else if (target > 0) this.#targets.set(address, target - NOTICE_MS);
+      else this.#dial(address);
+    }
+  }
+
+  #send(link: Link): void {
+    if (link.remote.capabilities.includes(KEEP_PLACE))
+      link.send({ kind: "keepPlace", id: ++this.#lastId, member: this.#place.member });
+  }
+
+  #dial(address: string): void {
+    const { clusterName, genesisId, credentials } = this.#place;
+    const retryLater = (): void => void this.#targets.set(address, DIAL_MS);
+    this.#targets.set(address, Number.POSITIVE_INFINITY);
+    dialLink({
+      address,
+      path: "client",
+      isOperator: true,
+      identity: clientIdentity({ clientId: 1, clusterName, genesisId }),
+      secret: credentials.secrets,
+      tls: credentials.tls,
+      timeoutMs: DIAL_MS,
+      signal: this.#abort.signal,
+      onLink: (link) => {
+        this.#targets.set(address, link);
+        return { onMessages: (messages) => this.#learnMembers(messages), onClose: retryLater };
+      },
+    }).then((link) => this.#send(link), retryLater);
+  }
+
+  #learnMembers(messages: readonly Message[]): void {
+    for (const { id, address } of messages.flatMap((each) => (each.kind === "topology" ? each.members : [])))
+      if (id !== this.#place.member && !this.#targets.has(address)) this.#targets.set(address, 0);
+  }
+}
