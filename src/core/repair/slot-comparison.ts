@@ -64,11 +64,11 @@ function listRange(
   let room = USUAL_LISTED_MAX;
   for (const batch of store.fingerprints(slot, positionOf(store, after), wallMs)) {
     if (batch.count >= room) {
-      parts.push(batch.bytes.subarray(0, batch.endOfHash(room - 1) * FINGERPRINT_BYTES));
+      parts.push(batch.bytes.slice(0, batch.endOfHash(room - 1) * FINGERPRINT_BYTES));
       const last = [...store.heads(slot, { onlyHash: batch.hashAt(room - 1) })].at(-1)!; // it was listed
       return { bytes: joined(parts), until: last.key };
     }
-    parts.push(batch.bytes);
+    parts.push(batch.bytes.slice());
     room -= batch.count;
   }
   return { bytes: joined(parts), until: "" };

@@ -242,6 +242,8 @@ export class SegmentStore implements Store {
   #foundKey = "";
   #found = 0;
   readonly #packed = new PackedEntry();
+  /** Reused for each batch, because V8 lets tens of megabytes of dead buffers pile up. */
+  #fingerprintBytes = new Uint8Array(0);
   #evictionsTotal = 0;
   #persistentCollectionEvictionsTotal = 0;
   #expirationsTotal = 0;
@@ -617,7 +619,9 @@ export class SegmentStore implements Store {
 
   #fingerprintsOf(refs: readonly number[], wallMs: number): Fingerprints {
     const log = this.#log;
-    const fingerprints = new Fingerprints(new Uint8Array(refs.length * FINGERPRINT_BYTES));
+    const size = refs.length * FINGERPRINT_BYTES;
+    if (this.#fingerprintBytes.length < size) this.#fingerprintBytes = new Uint8Array(2 * size);
+    const fingerprints = new Fingerprints(this.#fingerprintBytes.subarray(0, size));
     for (let index = 0; index < refs.length; index++) {
       if (index % LOOK_AHEAD === 0) log.prefetch(refs, index, LOOK_AHEAD);
       const words = log.wordsOf(refs[index]!);

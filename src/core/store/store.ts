@@ -325,7 +325,8 @@ export interface Store {
   heads(slot: Slot, part?: SlotPart): Iterable<EntryHead>;
   /**
    * The fingerprints of the slot's entries beyond `after`, in hash order, and in batches that divide no key
-   * hash. Like the digest, they ignore invalidation rules. The store must not change meanwhile.
+   * hash. Like the digest, they ignore invalidation rules. A batch is valid until the next is read, and the
+   * store must not change meanwhile.
    */
   fingerprints(slot: Slot, after: WalkPosition, wallMs: number): Iterable<Fingerprints>;
   /** The keys and versions of the slot's entries that are newer than `version`. Decodes no other entry. */
