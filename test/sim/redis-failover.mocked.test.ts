@@ -126,6 +126,22 @@ test("A connection stops reading ahead at 16 MiB after a stall", async () => {
   await checked;
 });
 
+test("A write that times out in a stall fails only the next 128 KiB of a bulk load that was read ahead", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  vi.spyOn(port.keyspace, "write").mockImplementationOnce((_key, _change, waiter) =>
+    port.queue.after(2_000, () => waiter.settle(localFailure("ERR_TIMEOUT", ""))),
+  );
+  const redis = port.connect();
+  redis.write("incr n\r\n");
+  await pass(port, 1);
+
+  const checked = stall(port);
+  const replies = send(redis, ...Array(100).fill(["set", "k", "v".repeat(10_000)]));
+  await checked;
+
+  expect((await port.finish(replies)).match(/^-TIMEOUT/gm)).toHaveLength(1 + 13);
+});
+
 describe.each([
   ["default", false],
   ["unordered", true],
