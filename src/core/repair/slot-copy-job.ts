@@ -162,7 +162,10 @@ export class SlotCopyJob {
   advance(now: Now): void {
     for (const source of this.#sources.values()) {
       const isLost = source.asked !== undefined && now.monoMs - source.asked.sentMs >= PULL_TIMEOUT_MS;
-      if (isLost || !this.#parts.view.isUsable(source.member)) this.#requeue(source, now);
+      if (!this.#parts.view.isUsable(source.member) || (isLost && source.after === ""))
+        this.#requeue(source, now);
+      // Ask for the same part again. A large slot that began anew after each timeout might never end.
+      else if (isLost) source.asked = undefined;
     }
     this.#refreshSources();
     this.#requested.clear();

@@ -284,6 +284,19 @@ describe("SlotCopyJob", () => {
     expect(store.digest(SLOT)).toEqual(source.digest(SLOT));
   });
 
+  test("advance resumes a large slot after a pull that timed out", () => {
+    const { copy, node, outbox, received, store, advance } = makeCopy({ needed: () => 1 });
+    for (let index = 0; index < 900; index++)
+      node("b").store.merge(SLOT, entry({ key: `{k}${index}` }), at(1).wallMs);
+    copy.advance(at(1));
+    copy.pulled("b" as MemberId, answerPull(sent(outbox.take())[0]![1] as Pull, node("b"), true), at(1));
+    expect(sent(outbox.take())).toHaveLength(1);
+
+    for (const ms of [3_000, 4_000]) advance(ms);
+
+    expect([copy.isDone, store.count(SLOT), received.entriesTotal]).toEqual([true, 900, 900]);
+  });
+
   test("stores copied entries even below the local purge floor", () => {
     const { node, store, advance } = makeCopy({ needed: () => 1 });
     node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
