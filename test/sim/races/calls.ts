@@ -17,7 +17,7 @@ const IN_MULTI = "multi ";
 /** A touch followed by a wait, and two calls. */
 const NO_SINGLE_CALLS = ["expire", "increment twice at once"];
 /** The model's `clear` is that of a view. */
-const WHOLE_CLEAR = "flush by clear()";
+export const WHOLE_CLEAR = "flush by clear()";
 
 const clearAll: SdkCall = (cache, _, { model }) => {
   model.invalidate();
@@ -63,6 +63,10 @@ export function callsOf(kind: Kind): readonly string[] {
   const sdkCalls = Object.keys(SDK_CALLS[kind]).filter((name) => !NO_SINGLE_CALLS.includes(name));
   const singles = commands.filter((name) => !name.includes(";"));
   return [...sdkCalls, ...singles, ...commands.map((name) => IN_MULTI + name), ...FLUSHES, WHOLE_CLEAR];
+}
+
+export function usesDatabases(calls: readonly string[]): boolean {
+  return calls.some((call) => call.includes("select"));
 }
 
 export function isCommand(kind: Kind, name: string): boolean {

@@ -3,7 +3,7 @@
 
 import { Violation } from "../checkers/violation.ts";
 import { prngFor } from "../world/randomness.ts";
-import { isCommand } from "./calls.ts";
+import { isCommand, usesDatabases } from "./calls.ts";
 import { type ClusterOptions, RaceCluster } from "./cluster.ts";
 import type { Schedule } from "./deliveries.ts";
 import { judge, type Verdict } from "./judge.ts";
@@ -133,8 +133,4 @@ export class Explorer {
       this.#cluster = { name, running: await RaceCluster.start(race, this.#options) };
     return this.#cluster.running;
   }
-}
-
-export function usesDatabases(calls: readonly string[]): boolean {
-  return calls.some((call) => call.includes("select"));
 }

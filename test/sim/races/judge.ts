@@ -4,7 +4,7 @@
 import { isCommand, READS, WATCHED_DELETE } from "./calls.ts";
 import { roleOf } from "./cluster.ts";
 import { type CallRecord, callerOf, modelStatesOf, type Race, type Run, type State } from "./race.ts";
-import { evadesRemoval, type Order, ordersOf, splitsOf } from "./serial-orders.ts";
+import { evadesRemoval, type Order, ordersOf, REMOVAL, repeatsOf, splitsOf } from "./serial-orders.ts";
 
 /** Deliveries take a tenth of a millisecond, and the pauses after a conflict a few. */
 const CALL_MS_MAX = 250;
@@ -29,9 +29,10 @@ export async function judge(
   let fault = "no serial order";
   for (const maySplit of [false, true]) {
     for (const order of ordersOf(calls.map((_, side) => waysOf(race, run, side, maySplit)))) {
-      if (!isInRealTimeOrder(order, race, calls) || evadesRemoval(order, race.calls)) continue;
+      if (evadesRemoval(order, race.calls)) continue;
       const states = modelStatesOf(race, order);
       if (states === undefined || String(states.at(-1)) !== String(final)) continue;
+      if (!isInRealTimeOrder(order, states, race, calls)) continue;
       if (!hasResults(order, await resultsOf(order), race, calls)) continue;
       if (hasReads(order, states, race, calls))
         return { excuse: maySplit ? "not atomic across keys" : excuses[0] };
@@ -63,7 +64,7 @@ function failureExcuse(race: Race, run: Run, side: number): string | undefined {
 function waysOf(race: Race, { calls }: Run, side: number, maySplit: boolean): Order[] {
   const [name, { result }] = [race.calls[side]!, calls[side]!];
   const splits = maySplit ? splitsOf(name, side) : [];
-  const whole = [[{ side }], ...splits];
+  const whole = [[{ side }], ...splits, ...(maySplit ? repeatsOf(race.calls, side) : [])];
   if (result.isFailure)
     return [[], ...(result.mayBeApplied ? whole : []), ...splits.map((way) => way.slice(0, 1))];
   // These read first and then store on condition, so that another write makes them do nothing.
@@ -86,13 +87,24 @@ function hasResults(
   });
 }
 
-function isInRealTimeOrder(order: Order, race: Race, calls: readonly CallRecord[]): boolean {
+function isInRealTimeOrder(
+  order: Order,
+  states: readonly State[],
+  race: Race,
+  calls: readonly CallRecord[],
+): boolean {
+  const changes = (index: number, key: 0 | 1) => states[index]![key] !== states[index + 1]![key];
   return order.every(({ side: first }, index) => {
+    const name = race.calls[first]!;
     // A quorum may lack an acknowledged `async` write.
-    if (race.write === "async" && race.calls[first]! in READS) return true;
+    if (race.write === "async" && name in READS) return true;
+    // A command that writes nothing is a default read, and may miss a write in flight that another has seen.
+    const isRead = isCommand(race.kind, name) && !changes(index, 0) && !changes(index, 1);
     const isOver = (side: number) =>
       isAwaited(race, calls, side) && calls[side]!.returnedStep <= calls[first]!.beganStep;
-    return !order.slice(index).some(({ side }) => side !== first && isOver(side));
+    return !order.some(
+      ({ side }, at) => at > index && side !== first && isOver(side) && (!isRead || changes(at, 0)),
+    );
   });
 }
 
@@ -122,7 +134,7 @@ function isAsyncFailover(race: Race, run: Run): boolean {
   const { write, event } = race;
   if (write !== "async" || event?.kind !== "crash r1") return false;
   const ways = run.calls.map(({ beganStep }, side) => {
-    const isAtRisk = beganStep <= event.step && !/^(clear|invalidateTags|flush)/.test(race.calls[side]!);
+    const isAtRisk = beganStep <= event.step && !REMOVAL.test(race.calls[side]!);
     const halves = splitsOf(race.calls[side]!, side).map((way) => way.slice(0, 1));
     return [...waysOf(race, run, side, true), ...(isAtRisk ? [[], [{ side }, { side }], ...halves] : [])];
   });

@@ -6,9 +6,9 @@ import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { WRITE_MODES } from "../../../src/core/messages/values.ts";
 import { KINDS, type Kind } from "../../support/entry-model/model.ts";
 import { prngFor } from "../world/randomness.ts";
-import { callsOf, isCommand, READS, STARTS, WATCHED_DELETE } from "./calls.ts";
+import { callsOf, isCommand, READS, STARTS, usesDatabases, WATCHED_DELETE } from "./calls.ts";
 import { CLOCK_FAULTS, ENTRANCES, EVENTS, type Setting } from "./cluster.ts";
-import { type Explorer, usesDatabases } from "./explorer.ts";
+import type { Explorer } from "./explorer.ts";
 import type { Race } from "./race.ts";
 
 /** Most races have fewer deliveries before a call returns. */

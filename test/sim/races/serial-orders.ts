@@ -1,9 +1,16 @@
 // The serial orders with which a race is compared. Each is a list of turns. A call takes one turn, or two if
 // the manual says that it is not atomic, so every entry and result must still come from the calls themselves.
 
-import { applyToModel, type Episode, operandsOf, type PlannedCall } from "./calls.ts";
+import {
+  applyToModel,
+  type Episode,
+  operandsOf,
+  type PlannedCall,
+  usesDatabases,
+  WHOLE_CLEAR,
+} from "./calls.ts";
 
-const REMOVAL = /^(clear|invalidateTags|flush)/;
+export const REMOVAL = /^(clear|invalidateTags|flush)/;
 
 type KeyName = "key" | "other";
 
@@ -35,6 +42,15 @@ export function splitsOf(name: string, side: number): Order[] {
   ]);
 }
 
+/** The ways in which a removal may also take a value that was written after its first turn. */
+export function repeatsOf(calls: readonly string[], side: number): Order[] {
+  // With numbered databases in use, each request of a `clear()` empties the whole of database 0.
+  if (calls[side] === WHOLE_CLEAR && usesDatabases(calls)) return [[{ side }, { side }]];
+  // A copy finds its target removed, and keeps the age of its source.
+  const isCarried = REMOVAL.test(calls[side]!) && calls.some((name) => /copy|rename/.test(name));
+  return isCarried ? [[{ side, only: "other" }, { side }]] : [];
+}
+
 /** Yields every interleaving of one way of each call. */
 export function* ordersOf(
   ways: readonly (readonly Order[])[],
@@ -58,7 +74,7 @@ export function evadesRemoval(order: Order, calls: readonly string[]): boolean {
     if (reads !== undefined || !/copy|rename/.test(calls[side]!)) return false;
     const read = order.findIndex((turn) => turn.side === side);
     const removed = (remover: number, key: KeyName) =>
-      order.findIndex((turn) => turn.side === remover && (turn.only ?? key) === key);
+      order.findLastIndex((turn) => turn.side === remover && (turn.only ?? key) === key);
     return calls.some((name, remover) => {
       const [source, target] = [removed(remover, "key"), removed(remover, "other")];
       // A value that a third call wrote meanwhile is newer than the removal.
