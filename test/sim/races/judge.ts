@@ -50,9 +50,12 @@ function failureExcuse(race: Race, run: Run, side: number): string | undefined {
     const node = roleOf(at[side]!, callerOf(race, side), race.replicas);
     if (hasOneNode && event.kind === `crash ${node}`) return "the caller's only node has crashed";
     if (write === "all" && !(calls[side]! in READS)) return "write all with a replica down";
+  }
+  // Of four or more replicas, a new one rarely has the key's history.
+  if (event !== undefined && (event.kind.startsWith("crash") || race.replicas >= 4)) {
     const isRival = (other: CallRecord, index: number) =>
       index !== side && !(calls[index]! in READS) && other.returnedStep > run.calls[side]!.beganStep;
-    if (mayBeApplied && run.calls.some(isRival)) return "unknown outcome of contended writes in a crash";
+    if (mayBeApplied && run.calls.some(isRival)) return "unknown outcome of contended writes";
   }
   if (!mayBeApplied || !calls.some((name, other) => other !== side && name.startsWith("flush")))
     return undefined;

@@ -252,6 +252,16 @@ test("MULTI sees an async write that the key's first replica takes as it leaves"
   expect(await explorer.explore(race, 3)).toBeUndefined();
 });
 
+test("An async delete that has to read the other replicas does not remove a set that it has missed", async () => {
+  const calls = ["mset $key $value $other $value", "delete"];
+  const race: Race = {
+    ...{ ...USUAL, write: "async", ahead: "none", clock: "future clear", seed: 5213, kind: "text" },
+    ...{ start: "absent", calls, at: ["out", "r1"] },
+  };
+
+  expect(await explorer.replay(race, "")).toBeUndefined();
+});
+
 test("A view's clear() removes a write that the key's only replica takes as it leaves", async () => {
   const race: Race = {
     ...{ ...USUAL, replicas: 1, seed: 3, kind: "sortedSet", start: "expiring" },

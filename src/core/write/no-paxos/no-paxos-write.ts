@@ -142,8 +142,17 @@ export class NoPaxosWrite {
       // A retry of this write may have run on other replicas meanwhile.
       this.#ask(now);
     } else {
-      this.#decide(result.entry, now);
+      this.#decide(this.#writtenSince(result.entry) ?? result.entry, now);
     }
+  }
+
+  /** A plain `async` set does not queue, so this node may have acknowledged one during the read. */
+  #writtenSince(read: Entry | undefined): Entry | undefined {
+    const { store, origin } = this.#context;
+    const own = this.#request.write === "async" ? store.peek(this.#slot, this.#request.key) : undefined;
+    const isNew =
+      own?.origin === origin && own.version > Math.max(this.#versionBeforeRead, read?.version ?? 0);
+    return isNew ? own : undefined;
   }
 
   /**
