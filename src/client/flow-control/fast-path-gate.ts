@@ -94,7 +94,10 @@ export class FastPathGate {
   fellBack(nowMs: number): void {
     if (this.#isPaused) return;
     this.#credit -= SETS_PER_FALLBACK;
-    if (this.#credit >= 0) return;
+    if (this.#credit < 0) this.pause(nowMs);
+  }
+
+  pause(nowMs: number): void {
     const isRepeated = nowMs - this.#pausedMs < this.#pauseMs + PAUSE_MS_MAX;
     this.#pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, isRepeated ? 2 * this.#pauseMs : 0));
     this.#pausedMs = nowMs;

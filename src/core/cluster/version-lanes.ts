@@ -15,11 +15,16 @@ import type { Now } from "../state-machine.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { type HybridClock, STAMPS_PER_MS } from "./hybrid-clock.ts";
 
-/** The first lanes that a node grants have eight numbers a millisecond, and the others one. */
-const WIDE_STRIDE = STAMPS_PER_MS / 8;
-const WIDE_OFFSETS = WIDE_STRIDE / 4;
-/** Left to clients of earlier releases, which count up from the start of each millisecond. */
-const CLIENT_OFFSET_MIN = 8;
+const BLOCK_STAMPS = 128;
+/**
+ * The first clients get 32 numbers a millisecond, the next 8, and the rest one. Each width has its part of
+ * every block of stamps. Clients of earlier releases begin each millisecond with the numbers below these.
+ */
+const CLIENT_WIDTHS = [
+  { stride: STAMPS_PER_MS / 32, from: 8, until: 32 },
+  { stride: STAMPS_PER_MS / 8, from: 32, until: 64 },
+  { stride: STAMPS_PER_MS, from: 64, until: BLOCK_STAMPS },
+] as const;
 
 /** What a node answers when it has granted all its lanes. */
 export const NO_LANE: VersionLane = { stride: 0, offset: 0 };
@@ -40,8 +45,7 @@ export function drawVersion(
 
 /** Yields the lanes that a node can grant to clients, widest first. */
 export function* clientLanes(): Generator<VersionLane, void> {
-  for (let offset = CLIENT_OFFSET_MIN; offset < STAMPS_PER_MS; offset += 2) {
-    if (offset < WIDE_OFFSETS) yield { stride: WIDE_STRIDE, offset };
-    else if (offset % WIDE_STRIDE >= WIDE_OFFSETS) yield { stride: STAMPS_PER_MS, offset };
-  }
+  for (const { stride, from, until } of CLIENT_WIDTHS)
+    for (let block = 0; block < stride; block += BLOCK_STAMPS)
+      for (let offset = block + from; offset < block + until; offset += 2) yield { stride, offset };
 }

@@ -38,15 +38,26 @@ test("drawVersion gives a key no number twice, and none of a client, whatever it
   );
 });
 
-test("All clients together draw distinct even numbers for a key, within the current millisecond", () => {
+test("All clients together draw distinct even numbers for bursts on one key", () => {
   const versions = [...clientLanes()].flatMap((lane) => {
     const client = new FastPathVersions();
-    return Array.from({ length: 10 }, () => client.next("k", lane, WALL_MS) ?? []).flat();
+    return Array.from(
+      { length: 80 },
+      (_, index) => client.next("k", lane, WALL_MS + Math.floor(index / 40))!,
+    );
   });
 
-  expect(new Set(versions).size).toBe(60 * 8 + 1_536);
-  expect(versions).toHaveLength(60 * 8 + 1_536);
-  expect(versions.filter((version) => version % 2 === 1 || wallMsOf(version) !== WALL_MS)).toEqual([]);
+  expect(new Set(versions).size).toBe(80 * 1_100);
+  expect(versions.filter((version) => version % 2 !== 0)).toEqual([]);
+});
+
+test("A burst on one key runs at most 250 ms ahead, and leaves other keys at the current time", () => {
+  const [client, lane] = [new FastPathVersions(), [...clientLanes()].at(-1)!];
+  const burst = Array.from({ length: 251 }, () => client.next("k", lane, WALL_MS));
+
+  expect(burst.indexOf(undefined)).toBe(250);
+  expect(wallMsOf(client.next("other", lane, WALL_MS + 1)!)).toBe(WALL_MS + 1);
+  expect(client.next("k", lane, WALL_MS + 1)).toBeGreaterThan(burst[249]!);
 });
 
 test("A client's versions of a key rise when its clock steps back, and other keys do not use its lane up", () => {
@@ -55,12 +66,11 @@ test("A client's versions of a key rise when its clock steps back, and other key
 
   for (let index = 0; index < 5_000; index++) expect(client.next(`other${index}`, lane, WALL_MS)).toBe(first);
   expect(client.next("k", lane, WALL_MS - 3)).toBeGreaterThan(first);
-  expect(client.next("k", NO_LANE, WALL_MS + 1)).toBeUndefined();
 });
 
-test("grant keeps a client's lane, refuses the 1,597th client, and reuses a lane only after a rest", () => {
+test("grant keeps a client's lane, refuses the 1,101st client, and reuses a lane only after a rest", () => {
   const lanes = new ClientLanes();
-  const granted = Array.from({ length: 1_596 }, (_, client) => lanes.grant(client, at(0)));
+  const granted = Array.from({ length: 1_100 }, (_, client) => lanes.grant(client, at(0)));
 
   lanes.closed(7, at(0));
 
