@@ -10,6 +10,25 @@ const REMOVALS: Readonly<Record<string, (cache: Cache) => Promise<unknown>>> = {
 };
 const KEYS = Array.from({ length: 12 }, (_, index) => `view:${index}`);
 
+test("RENAME keeps a new tagged value after invalidateTags and clear() have both followed a future version", async () => {
+  const setting = { write: "quorum", replicas: 3, ahead: "r1", seed: 1, clock: "future clear" } as const;
+  const cluster = await RaceCluster.start(setting, { hashes: await loadHashes() });
+  const [caller] = cluster.callers;
+  const cache = caller.caches.r1;
+
+  const values = await cluster.perform(caller, async () => {
+    await cache.invalidateTags("tag");
+    for (let count = 0; count < 20; count++) await cache.clear();
+    for (const key of KEYS) {
+      await cache.set(`${key}:from`, 1, { tags: ["tag"] });
+      await caller.connections.r1.ask(`rename ${key}:from ${key}`);
+    }
+    return cache.getMany(KEYS);
+  });
+
+  expect(values).toEqual(KEYS.map(() => 1));
+});
+
 test.each(Object.keys(REMOVALS))(
   "%s removes, and later writes work, when a key has the version of a clock ten minutes ahead",
   async (removal) => {

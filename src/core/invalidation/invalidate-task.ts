@@ -17,7 +17,7 @@
 //
 // Step 1 without a tag or prefix announces a whole `clear` (`replica/derived-writes.ts`). No step 2 follows,
 // and like the clear itself it does not wait for a silent member. The clears must lie above its cutoff.
-// Clocks see to that, unless the cutoff is in the future: a second round then awaits its arrival.
+// Clocks see to that, unless the cutoff is in the future: a second round then announces one of the present.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { type ClusterView, majorityOf } from "../cluster/cluster-view.ts";
@@ -33,6 +33,8 @@ import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS, SILENT_REPLICAS_WAIT_MS } from "../
 import type { Now } from "../state-machine.ts";
 import type { InvalidationRules } from "../store/invalidation-table.ts";
 
+/** The most by which two nodes' clocks differ without being corrected. */
+const UNCORRECTED_SKEW_MS = 100;
 const NO_RULES: InvalidationRules = Object.freeze({ tags: [], prefixes: [], taggedVersion: 0 });
 
 /** Coordinates one invalidation by tag or prefix. Calls `done` exactly once, with true on success. */
@@ -129,7 +131,7 @@ export class InvalidateTask implements Task {
   }
 
   #progress(now: Now): void {
-    const { clock } = this.#context;
+    const { clock, cutoffs } = this.#context;
     if (this.#waitsForOthers(now) || !this.#hasEnough()) {
       this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
       return;
@@ -141,14 +143,18 @@ export class InvalidateTask implements Task {
     }
     clock.observe(this.#newest, now.wallMs);
     this.#version = clock.next(now.wallMs, this.#newest);
-    if (this.#request.kind === "invalidateAll") {
-      this.#sendRules(this.#version, now);
-    } else if (this.#isAnnouncingClear() && this.#version > clock.plausibleMax(now.wallMs)) {
-      this.#context.cutoffs.close(this.#announcement!, this.#version, now); // opened with the version query
-      this.#beginPhase(now);
-    } else {
-      this.#end(true, now);
-    }
+    if (this.#request.kind === "invalidateAll") this.#sendRules(this.#version, now);
+    else if (this.#isAnnouncingClear() && cutoffs.isFuture(this.#version, now)) this.#announcePresent(now);
+    else this.#end(true, now);
+  }
+
+  /** The members' replies hide their newest versions of the present, so this allows for their clocks. */
+  #announcePresent(now: Now): void {
+    const { clock, cutoffs } = this.#context;
+    cutoffs.close(this.#announcement!, this.#version, now); // opened with the version query
+    this.#announcement = cutoffs.open({}, now);
+    cutoffs.close(this.#announcement, clock.next(now.wallMs + UNCORRECTED_SKEW_MS), now);
+    this.#beginPhase(now);
   }
 
   #waitsForOthers({ monoMs }: Now): boolean {

@@ -411,7 +411,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
     const opAttempt = attemptAbove(newest, this.#dead);
     const format = isInvalidation(whole) ? FOUND_NOTHING : whole.format;
     const copy = plainEntry({ ...whole, format, version: this.#version, origin, opAttempt });
-    const entry = derivedEntry(copy, { slot: this.#plan.slot, base: whole }, this.#context);
+    const entry = derivedEntry(copy, { slot: this.#plan.slot, base: whole, now }, this.#context);
     this.#plan.writeBacks?.add({ source: newest, copy: entry });
     this.#again = { entry, newest, operations, retryOutcomes };
     const { slot } = this.#plan;

@@ -25,6 +25,7 @@ import {
   withDataVersion,
   withoutCopyMark,
 } from "../shared/entry-metadata.ts";
+import type { Now } from "../state-machine.ts";
 import { isPrepared, isRecordKey, plainEntry } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { HEAD } from "../store/value-head.ts";
@@ -44,6 +45,7 @@ interface Derivation {
   readonly slot: Slot;
   /** `undefined` for a write that does not depend on the key's entry. */
   readonly base: Entry | undefined;
+  readonly now: Now;
 }
 
 interface KeyDerivation extends Derivation {
@@ -51,19 +53,19 @@ interface KeyDerivation extends Derivation {
 }
 
 /** Returns the entry with the data version that it must inherit, or `entry` itself if it has that. */
-export function derivedEntry(entry: Entry, { slot, base }: Derivation, parts: DerivationParts): Entry {
+export function derivedEntry(entry: Entry, { slot, base, now }: Derivation, parts: DerivationParts): Entry {
   const derived = (isPrepared(entry) ? derivedIntent : derivedValue)(
     entry,
-    { key: entry.key, slot, base },
+    { key: entry.key, slot, base, now },
     parts,
   );
   return derived === entry ? entry : plainEntry(derived);
 }
 
-function derivedIntent(entry: Entry, { key, slot, base }: KeyDerivation, parts: DerivationParts): Entry {
+function derivedIntent(entry: Entry, { key, slot, base, now }: KeyDerivation, parts: DerivationParts): Entry {
   const isWriteBack = base !== undefined && isPrepared(base);
   return mapPrepared(entry, (content) =>
-    derivedValue(content, { key, slot, base: isWriteBack ? { ...base, ...content } : base }, parts),
+    derivedValue(content, { key, slot, now, base: isWriteBack ? { ...base, ...content } : base }, parts),
   );
 }
 
@@ -78,7 +80,7 @@ export function evadesCutoff(entry: Entry, slot: Slot, { store, view, cutoffs }:
 
 function derivedValue<C extends Content>(
   content: C,
-  { key, slot, base }: KeyDerivation,
+  { key, slot, base, now }: KeyDerivation,
   parts: DerivationParts,
 ): C {
   const { store, view, cutoffs } = parts;
@@ -89,12 +91,15 @@ function derivedValue<C extends Content>(
   if (source !== undefined) {
     // A removal of both keys has overtaken the copy. Others concern only what this key held before.
     const cleared = store.clearedVersion(slot);
-    const isCleared = cleared >= source.version && !isForgettingVersion(cleared);
+    const present = cutoffs.presentOf(source.version, now);
+    const isCleared = cleared >= present && !isForgettingVersion(cleared);
     const shared = store.invalidations.versionFor(key.slice(0, source.sharedLength), format, value);
-    if (shared >= source.version || (isCleared && cutoffs.mayCoverAll(source.version)))
+    if (shared >= source.version || (isCleared && cutoffs.mayCoverAll(present)))
       return { ...content, value: undefined, format: 0, expiresAt: 0 };
     const past = Math.max(pastCutoff(key, content, store), cleared);
-    return { ...content, value: withoutCopyMark(value, Math.max(source.version, past + 1)) };
+    // A version of the future would outlast the next clear of this slot.
+    const age = cutoffs.isFuture(source.version, now) ? 0 : source.version;
+    return { ...content, value: withoutCopyMark(value, Math.max(age, past + 1)) };
   }
   // The value may have been imported, along with its header.
   if (base?.value === undefined) return withDataVersion(content, 0);

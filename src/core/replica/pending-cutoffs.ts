@@ -8,6 +8,10 @@
 // 2. Otherwise it sends the announcement ahead of its promise, so the proposer keeps the data's version.
 // 3. Without a prepare phase, it refuses a proposal that does not keep it.
 //
+// An entry of a wrong clock puts a whole clear's cutoff in the future, above the later writes of other slots.
+// That cutoff therefore covers only versions of the future, and a second one those of the present. Clearing
+// every slot up to the first would slow all calls until its time had come.
+//
 // Holding such writes back instead would need a short timeout, after which a slow caller would have to start
 // again. `test/unit/core/invalidation/removal-model.test.ts` searches the orders of events.
 
@@ -28,7 +32,6 @@ const PENDING_MS_MAX = 60_000;
 export const PENDING_MAX = 1_024;
 /** The cutoff of a removal that has ended without choosing one. Every entry is newer. */
 const NO_CUTOFF = 1;
-const NO_CLEAR = { version: 0, untilMs: 0 };
 /** A clear of slots ends within a request's time of choosing its cutoff. */
 const CLEARING_MS_MAX = 2_000;
 
@@ -58,8 +61,9 @@ export interface PendingCutoffsParts {
 export class PendingCutoffs {
   readonly #parts: PendingCutoffsParts;
   #pending: Announcement[] = [];
-  /** The highest cutoff that was announced for all keys, until a copy can no longer be as old. */
-  #ofAll = NO_CLEAR;
+  /** The highest cutoffs that were announced for all keys: of the present, and of the future. */
+  #versionOfAll = 0;
+  #futureOfAll = 0;
   /** The highest cutoff of a clear of slots, and the wall time at which the latest one became known. */
   #latestClear = { version: 0, wallMs: 0 };
 
@@ -71,9 +75,23 @@ export class PendingCutoffs {
     return this.#pending.length === 0;
   }
 
-  /** The clear of each slot, and so every later write, must lie above this version. */
-  get versionOfAll(): number {
-    return this.#ofAll.version;
+  /** The version that a clear of slots must exceed, so that no announced cutoff covers their later writes. */
+  floorOfClear(newest: number, now: Now): number {
+    return Math.max(newest, this.#versionOfAll, this.isFuture(newest, now) ? this.#futureOfAll : 0);
+  }
+
+  /** The version of the present that removals of all keys treat like this one. */
+  presentOf(version: number, now: Now): number {
+    if (!this.isFuture(version, now) || version > this.#futureOfAll) return version;
+    // An invalidation's cutoff can have put a later write in the future too.
+    const mayBeLater = this.isFuture(this.#parts.store.invalidations.newestVersion, now);
+    return mayBeLater || now.wallMs > this.#latestClear.wallMs + PENDING_MS_MAX
+      ? version
+      : this.#versionOfAll;
+  }
+
+  isFuture(version: number, { wallMs }: Now): boolean {
+    return version > this.#parts.clock.plausibleMax(wallMs);
   }
 
   /** A stamp by which the clear with this cutoff had happened, even if the cutoff is in the future. */
@@ -93,7 +111,7 @@ export class PendingCutoffs {
   /** Whether a removal of all keys, pending or past, may cover data of this version. */
   mayCoverAll(dataVersion: number): boolean {
     const isOpen = (each: Announcement): boolean => each.version === VERSION_UNCHOSEN && isAll(each);
-    return this.#ofAll.version >= dataVersion || this.#pending.some(isOpen);
+    return this.#versionOfAll >= dataVersion || this.#pending.some(isOpen);
   }
 
   /**
@@ -123,10 +141,8 @@ export class PendingCutoffs {
     if (announcement.prefixes.length > 0) return;
     this.#latestClear = { version: Math.max(this.#latestClear.version, version), wallMs: now.wallMs };
     if (!isAll(announcement)) return;
-    this.#ofAll = {
-      version: Math.max(this.#ofAll.version, version),
-      untilMs: now.monoMs + 2 * PENDING_MS_MAX,
-    };
+    if (this.isFuture(version, now)) this.#futureOfAll = Math.max(this.#futureOfAll, version);
+    else this.#versionOfAll = Math.max(this.#versionOfAll, version);
     this.#parts.clock.observe(version, now.wallMs);
   }
 
@@ -160,7 +176,6 @@ export class PendingCutoffs {
 
   /** Drops the announcements that are too old, or whose cutoff the store has applied. */
   review(now: Now): void {
-    if (now.monoMs > this.#ofAll.untilMs) this.#ofAll = NO_CLEAR;
     this.#pending = this.#pending.filter(
       (each) =>
         each.untilMs > now.monoMs &&

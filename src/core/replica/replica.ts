@@ -386,14 +386,12 @@ export class Replica {
 
   /** Removes the slots' entries up to `request.version`. Version 0 only asks for their newest version. */
   clear(request: ClearReplica, now: Now): ClearReplicaReply {
-    const { store, view, clock, operations, slots: states } = this.#parts;
+    const { store, view, clock, operations, promises, cutoffs, slots: states } = this.#parts;
     const { slots, version, opClient, opSeq, attempt } = request;
     const refusal = { kind: "clearReplicaReply", id: request.id, counts: slots.map(() => false) } as const;
     const isOtherRing = view.ring === undefined || request.ringId !== view.ring.id;
-    const newest = slots.reduce(
-      (most, slot) => Math.max(most, store.newest(slot)),
-      Math.max(this.#parts.promises.newest(), this.#parts.cutoffs.versionOfAll),
-    );
+    const held = slots.reduce((most, slot) => Math.max(most, store.newest(slot)), promises.newest());
+    const newest = cutoffs.floorOfClear(held, now);
     if (isOtherRing) {
       if (version !== VERSION_UNCHOSEN) for (const slot of slots) states.flagForRepair(slot);
       return { ...refusal, status: REFUSED.otherRing, newest: 0, known: 0 };

@@ -117,7 +117,7 @@ export class QuorumWrite implements WriteRoundOwner {
     const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt: attempt };
     const derived = derivedEntry(
       entry,
-      { slot: this.plan.slot, base: isBlind ? undefined : base },
+      { slot: this.plan.slot, base: isBlind ? undefined : base, now },
       this.#context,
     );
     this.#round.begin(derived, isBlind ? version - 1 : (heldVersion ?? 0), now);

@@ -222,6 +222,11 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
     `B > r1, r1 > r2, A > out, out > r2, out > r3, out > r1, r2 > out, r3 > out, r1 > out, out > A,
      A > out, out > r2, out > r3, out > r1`,
   ],
+  [
+    "RENAME leaves no value beside clear() when its source has a version from the future",
+    { clock: "future entry", calls: ["rename $key $other", "flush by clear()"], at: ["replica", "r1"] },
+    "",
+  ],
 ];
 
 test.each(SCRIPTS)("%s", async (_, given, script) => {
