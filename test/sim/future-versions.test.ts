@@ -18,7 +18,9 @@ test("RENAME keeps a new tagged value after invalidateTags and clear() have both
 
   const values = await cluster.perform(caller, async () => {
     await cache.invalidateTags("tag");
-    for (let count = 0; count < 20; count++) await cache.clear();
+    await cache.set("later", 1, { write: "all" });
+    postdate(cluster.world, "later");
+    await cache.clear();
     for (const key of KEYS) {
       await cache.set(`${key}:from`, 1, { tags: ["tag"] });
       await caller.connections.r1.ask(`rename ${key}:from ${key}`);

@@ -390,7 +390,10 @@ export class Replica {
     const { slots, version, opClient, opSeq, attempt } = request;
     const refusal = { kind: "clearReplicaReply", id: request.id, counts: slots.map(() => false) } as const;
     const isOtherRing = view.ring === undefined || request.ringId !== view.ring.id;
-    const held = slots.reduce((most, slot) => Math.max(most, store.newest(slot)), promises.newest());
+    const held = slots.reduce(
+      (most, slot) => Math.max(most, store.newest(slot), store.clearedVersion(slot)),
+      promises.newest(),
+    );
     const newest = cutoffs.floorOfClear(held, now);
     if (isOtherRing) {
       if (version !== VERSION_UNCHOSEN) for (const slot of slots) states.flagForRepair(slot);

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { RETRIES } from "../../../src/client/flow-control/retry-budget.ts";
 import { CLIENT_TIMING } from "../../../src/client/requests/timeouts-and-limits.ts";
+import { clientLanes } from "../../../src/core/cluster/version-lanes.ts";
 import { REPLICATION_DEFAULTS } from "../../../src/core/options.ts";
 import { ADMITTED_SHARES } from "../../../src/core/store/unevictable-budget.ts";
 import { CHANNEL_LIMITS } from "../../../src/server/links/peer-send-queue.ts";
@@ -114,6 +115,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "remembered names of nodes that left or were evicted": ["core/membership DEPARTED_MAX"],
   "forged messages from a member, such as a version a year in the future": ["core/node OFFENCES_MAX"],
   "clock skew between a node and the cluster": [REPLICATION_DEFAULTS.clockSkewMsMax],
+  "clients of one node that may write straight to its keys' replicas": [[...clientLanes()].length],
   "size of a Redis key": ["io LONG_KEY_BYTES_MAX"],
   databases: ["base DATABASE_COUNT"],
   "`redis.log`": [
