@@ -342,7 +342,8 @@ test.each([
   ["one key", 1],
   ["the keys of one hash tag", 200],
 ])("A backlog on %s gets the replies of single commands when large values are refused", async (_, keys) => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+  // In seed 1303, the largest value has a TTL and lies between two that are refused.
+  for (const seed of [1303, ...Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index)]) {
     const chance = new Prng(seed);
     const names = Array.from({ length: 60 }, () => `{t}${chance.below(keys)}`);
     const writes = names.map((key) => {

@@ -2,10 +2,11 @@
 // one before it, so slow rounds would let the backlog grow without end.
 //
 // A SET makes the key's old value irrelevant. The plain writes and GETs that wait behind it can therefore be
-// answered in memory. Up to three writes are stored, and the commands before each take effect at its instant:
-// - the largest value, and the largest without a TTL, which may count towards a quota. If the cluster accepts
-//   these, it would accept the others. Watchers thus also hear of a key that is absent before and after.
-// - the last write.
+// answered in memory. Usually one or two writes are stored, and the commands before each take effect with it:
+// - the last write;
+// - up to each stored write, the largest value, and the largest without a TTL, which may count towards a
+//   quota. If the cluster accepts these, it would accept the others. Watchers thus also hear of a key that is
+//   absent before and after.
 
 import { KeyView, type PendingWrite } from "../atomic/transaction-view.ts";
 import { Call } from "../command-call.ts";
@@ -105,8 +106,13 @@ async function store(trials: readonly Trial[], context: Context): Promise<void> 
 function indexesToStore(trials: readonly Trial[]): readonly number[] {
   const sizes = trials.map(({ written }) => written?.value?.length ?? -1);
   const sizesWithoutTtl = trials.map(({ written }, index) => (written?.expiresAt === 0 ? sizes[index]! : -1));
-  const largest = [sizes, sizesWithoutTtl].map((each) => each.lastIndexOf(Math.max(...each)));
-  return [...new Set([...largest, trials.length - 1])].sort((left, right) => left - right);
+  const indexes = new Set([trials.length - 1]);
+  // The loop also visits the indexes that it adds.
+  for (const index of indexes) {
+    for (const each of [sizes, sizesWithoutTtl])
+      indexes.add(each.lastIndexOf(Math.max(...each.slice(0, index + 1)), index));
+  }
+  return [...indexes].sort((left, right) => left - right);
 }
 
 function shareFailure(trials: readonly Trial[], error: ErrorReply): void {
