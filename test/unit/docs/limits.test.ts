@@ -67,7 +67,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "persistent connections to nodes": [CLIENT_TIMING.standingLinksMax],
   "calls in flight per connection (adaptive window)": ["client SIZE_MIN", "client WINDOW_MAX"],
   "calls queued over all connections (load shedding)": ["client QUEUED_MAX", "client QUEUE_MS_MAX"],
-  "calls in flight or queued at one node": ["client COMPETING_CALLS_MIN"],
+  "time that a queued call must have left when its turn comes": ["client COMPETING_CALLS_MIN"],
   "keys that `keys()` remembers to deduplicate results from several replicas": [
     "core SEEN_MAX scan-cursor.ts",
   ],
