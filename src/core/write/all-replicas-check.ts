@@ -70,7 +70,8 @@ export class AllReplicasCheck implements Task {
       this.#done(true, now);
       return;
     }
-    // At the first read, the entry may merely be on its way.
+    // A replica that lacks the entry at the first read may be about to receive it. Paxos writes the entry
+    // again only if a later read still finds a replica behind.
     if (this.#rounds > 0 && isAnyBehind && view.allSupport(EXACT)) {
       const version = newest?.version ?? 0;
       const plan = { ...this.#plan, asked: undefined, rejectedVersion: version };

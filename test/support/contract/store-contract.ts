@@ -285,7 +285,7 @@ function describeSlots(make: Make): void {
     return store;
   }
 
-  test("entries, count and digest tell about one slot, tombstones in all but the count", () => {
+  test("entries, count and digest cover only the given slot, and only count omits tombstones", () => {
     const store = filled();
 
     expect(keysOf(store, SLOT)).toEqual(["a", "b", "c", "d"]);

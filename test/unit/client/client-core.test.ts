@@ -398,7 +398,7 @@ describe("ClientCore failing over", () => {
     expect(harness.settled.get(callId)!.atMs).toBe(startMs + 172);
   });
 
-  test("ClientCore sends a call that finds no link as soon as one is there", () => {
+  test("ClientCore completes a get that was called before any connection was open", () => {
     const harness = new Harness();
     harness.start();
     const callId = harness.get("a");

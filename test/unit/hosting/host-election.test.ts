@@ -50,7 +50,7 @@ describe("maybeClaim", () => {
     expect(readdirSync(folder)).toEqual(["12"]);
   });
 
-  test("rejects a late candidate whose number has been used and removed meanwhile", async () => {
+  test("returns undefined when two other hosts were elected while the candidate was paused", async () => {
     const folder = newFolder();
     const late = createServer();
     onTestFinished(() => void late.close());

@@ -179,7 +179,7 @@ describe("runAtomically", () => {
     expect(keys.reads).toEqual(["k"]);
   });
 
-  test("is done at one moment: what expires at it is gone, and what expires later is there", async () => {
+  test("reads a key as missing if it expires at the start time, and as present if 1 ms later", async () => {
     const keys = new MapKeyspace();
     keys.put("old", "v", NOW_MS);
     keys.put("young", "v", NOW_MS + 1);

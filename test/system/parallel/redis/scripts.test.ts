@@ -192,7 +192,7 @@ describe("Scripts", () => {
     expect(await redis[0]!.ask("get count")).toBe("$3\r\n180\r\n");
   });
 
-  test("have random numbers, and commands of thousands of arguments", async () => {
+  test("get a new math.random value in each EVAL, and can pass 7,900 keys to redis.call", async () => {
     const redis = await dial(node);
     const random = "return tostring(math.random())";
     const many =

@@ -148,7 +148,7 @@ describe("invalidateTags", () => {
     expect(await one.get("a")).toBe(4);
   });
 
-  test("ends no later value when its requests arrive once more", async () => {
+  test("keeps a value that was set afterwards when its requests are delivered again", async () => {
     const driver = new ClientDriver(resolveClientOptions(nodes[0]!.url, TIMEOUT), await loadHashes());
     const cache = new Cache(driver);
     onTestFinished(() => cache.close());

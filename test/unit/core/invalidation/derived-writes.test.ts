@@ -121,7 +121,7 @@ test("increment takes the data version off a counter once no removal is pending"
   expect(trio.entryIn("b", key)).toMatchObject({ ...COUNTER, value: asciiBytes("5") });
 });
 
-test("replicas force a prepare phase on a proposer that has missed an announcement", () => {
+test("increment falls back to a prepare phase when only the other replicas know of a pending clear", () => {
   const { trio, key } = holding(COUNTER);
   for (const member of ["b", "c"]) trio.node(member).cutoffs.open({ prefixes: ["key"] }, trio.now);
   trio.isLost = (_to, { kind }) => kind === "promise";
