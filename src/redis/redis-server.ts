@@ -201,6 +201,7 @@ export class RedisServerHandle {
       stalls: new StallCheck({
         detectStall: ports.detectStall,
         connections: () => this.#connections.values(),
+        nowMs,
       }),
       reconnects: new ReconnectPolicy(ports.hasQuorum),
       barrier: ports.barrier,
@@ -358,6 +359,7 @@ export class RedisServerHandle {
   }
 
   #accept(socket: Socket): void {
+    this.#connectionPorts.stalls.noteConnection();
     const limit = this.#options.gate.maybeRefuse(`${socket.remoteAddress}:${socket.remotePort}`, true);
     if (this.#isDraining || limit !== undefined) {
       this.#counters.rejectedTotal++;
@@ -370,7 +372,6 @@ export class RedisServerHandle {
       return;
     }
     this.#counters.connectionsTotal++;
-    this.#connectionPorts.stalls.noteConnection();
     const connection = new Connection(++this.#lastId, socket, this.#connectionPorts);
     this.#connections.set(connection.session.id, connection);
     if (!this.#options.credentials.isSecured) {

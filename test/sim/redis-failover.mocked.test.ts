@@ -3,6 +3,7 @@
 import { EventEmitter } from "node:events";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Prng } from "../../src/base/hashing/prng.ts";
+import { nextTurn } from "../../src/io/time/real-timers.ts";
 import { ClientPresence } from "../../src/redis/failover/client-presence.ts";
 import { GuardedKeyspace } from "../../src/redis/failover/guarded-keyspace.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
@@ -140,6 +141,48 @@ test("A write that times out in a stall fails only the next 128 KiB of a bulk lo
   await checked;
 
   expect((await port.finish(replies)).match(/^-TIMEOUT/gm)).toHaveLength(1 + 13);
+});
+
+test.each([
+  ["fails if it waited in the accept queue during the stall", true, /^-TIMEOUT/],
+  ["runs if it connected after the stall, during the check", false, /^:1/],
+])("A half-closed connection's write %s", async (_, isQueued, expected) => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const { stalls } = port.ports;
+  const checked = stall(port);
+  for (let turn = 0; turn < 6; turn++) {
+    if (isQueued) stalls.noteConnection();
+    // Another client's backlog keeps the check running.
+    stalls.noteInput(64 * 1024);
+    await nextTurn();
+  }
+
+  const socket = new EventEmitter();
+  const reply = port.connect(socket).reply();
+  socket.emit("data", Buffer.from("incr n\r\n"));
+  socket.emit("end");
+  await checked;
+
+  expect(await port.finish(reply)).toMatch(expected);
+});
+
+test.each([
+  ["ignores one more such stall", 900, 900, false],
+  ["checks after a longer stall", 3_000, 3_000, true],
+  ["checks again once it has recovered", 2_000, 900, true],
+])("A node that stalls in every turn ends its check, and %s", async (_, laterMs, stallMs, isChecked) => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const { stalls } = port.ports;
+  do {
+    await pass(port, 900);
+    stalls.noteStall(900);
+    await nextTurn();
+  } while (stalls.isRunning());
+
+  await pass(port, laterMs);
+  stalls.noteStall(stallMs);
+
+  expect(stalls.isRunning()).toBe(isChecked);
 });
 
 describe.each([

@@ -5,9 +5,9 @@
 import type { StallCheck } from "./stall-check.ts";
 
 export class ClientPresence {
-  readonly #stalls: Pick<StallCheck, "endedCount">;
-  /** The number of the latest check that found the client present, or that ended before it connected. */
-  #passedCheck: number;
+  readonly #stalls: Pick<StallCheck, "checkedStall">;
+  /** The latest stall whose check found the client present, or that ended before it connected. */
+  #passedStall: number;
   /** Offsets in the client's input: read so far, read by the end of that check, and answered. */
   #readBytes = 0;
   #stalledBytes = 0;
@@ -15,13 +15,13 @@ export class ClientPresence {
   #hasClosed = false;
   #hasLeftBacklog = false;
 
-  constructor(stalls: Pick<StallCheck, "endedCount">) {
+  constructor(stalls: Pick<StallCheck, "acceptedStall" | "checkedStall">) {
     this.#stalls = stalls;
-    this.#passedCheck = stalls.endedCount;
+    this.#passedStall = stalls.acceptedStall;
   }
 
   get isAbandoned(): boolean {
-    return this.#hasClosed && (this.#hasLeftBacklog || this.#passedCheck < this.#stalls.endedCount);
+    return this.#hasClosed && (this.#hasLeftBacklog || this.#passedStall < this.#stalls.checkedStall);
   }
 
   noteInput(bytes: number): void {
@@ -39,8 +39,8 @@ export class ClientPresence {
   }
 
   endStallCheck(): void {
-    if (this.#hasClosed) return;
-    this.#passedCheck = this.#stalls.endedCount;
+    if (this.#hasClosed || this.#passedStall === this.#stalls.checkedStall) return;
+    this.#passedStall = this.#stalls.checkedStall;
     this.#stalledBytes = this.#readBytes;
   }
 }

@@ -3,7 +3,8 @@
 // A Redis command carries no deadline. Its client may have closed the connection, repeated the command on
 // another node and gone on, so that running it now would undo later writes. The close lies in the socket
 // behind the commands. The server therefore reads all sockets without backpressure, in rounds, until a round
-// brings little input and no connection. `client-presence.ts` draws the conclusion for each client.
+// brings little input and no connection that had waited. `client-presence.ts` draws the conclusion for each
+// client. Stalls are numbered from 1.
 
 import { nextTurn, sleep } from "../../io/time/real-timers.ts";
 
@@ -17,6 +18,13 @@ const QUIET_BYTES_MAX = 32 * 1024;
 const CHECK_ROUNDS_MAX = 25;
 /** Backpressure applies again at this much unparsed input. It exceeds Linux's buffers for one connection. */
 const READ_AHEAD_BYTES_MAX = 16 * 1024 * 1024;
+/**
+ * With this many stalls in one check, stalls are the node's normal pace, as in an application that blocks in
+ * every turn of the event loop. No check would ever end, so further stalls of about that length are ignored.
+ */
+const CHECK_STALLS_MAX = 3;
+/** After this long without a stall, each one counts again. */
+const RECOVERY_MS = 1_000;
 
 /** A connection, as the check sees it. */
 export interface Checked {
@@ -29,13 +37,19 @@ export interface StallCheckPorts {
   /** Makes the node call {@link StallCheck.noteStall} now, if it has just stalled. */
   detectStall(): void;
   connections(): Iterable<Checked>;
+  nowMs(): number;
 }
 
 export class StallCheck {
   readonly #ports: StallCheckPorts;
   /** The writes that wait for the check, bounded by the connections' limits; `undefined` between checks. */
   #waiting: (() => void)[] | undefined;
-  #endedCount = 0;
+  #latestStall = 0;
+  #acceptedStall = 0;
+  #checkedStall = 0;
+  #wokeMs = Number.NEGATIVE_INFINITY;
+  #ignoredMsMax = 0;
+  #connectionCount = 0;
   #roundsLeft = 0;
   #unparsedBytes = 0;
   #needsRound = false;
@@ -44,9 +58,14 @@ export class StallCheck {
     this.#ports = ports;
   }
 
-  /** The number of checks that have ended. */
-  get endedCount(): number {
-    return this.#endedCount;
+  /** The latest stall whose waiting connections have all been accepted. A new client connected after it. */
+  get acceptedStall(): number {
+    return this.#acceptedStall;
+  }
+
+  /** The latest stall whose check has ended. */
+  get checkedStall(): number {
+    return this.#checkedStall;
   }
 
   /** Whether connections should read their sockets although input is waiting. */
@@ -67,8 +86,15 @@ export class StallCheck {
 
   noteStall(ms: number): void {
     if (ms < STALL_MS_MIN) return;
+    const nowMs = this.#ports.nowMs();
+    if (nowMs - ms - this.#wokeMs > RECOVERY_MS) this.#ignoredMsMax = 0;
+    this.#wokeMs = nowMs;
+    if (ms <= this.#ignoredMsMax) return;
+    this.#latestStall++;
+    if (this.#latestStall - this.#checkedStall >= CHECK_STALLS_MAX) this.#ignoredMsMax = 2 * ms;
     this.#roundsLeft = CHECK_ROUNDS_MAX;
     this.#needsRound = true;
+    void this.#awaitAcceptQueue(this.#latestStall);
     if (this.#waiting === undefined) void this.#run();
   }
 
@@ -76,9 +102,19 @@ export class StallCheck {
     if (this.isRunning()) this.#unparsedBytes += bytes;
   }
 
-  /** The listener accepts one waiting connection per turn of the event loop, so more may follow. */
   noteConnection(): void {
-    this.#needsRound = true;
+    this.#connectionCount++;
+    this.#needsRound ||= this.#acceptedStall < this.#latestStall;
+  }
+
+  /** The listener accepts one connection per poll, so its queue is empty once a poll brings none. */
+  async #awaitAcceptQueue(stall: number): Promise<void> {
+    while (this.#acceptedStall < stall) {
+      const countBefore = this.#connectionCount;
+      await nextTurn();
+      await nextTurn();
+      if (this.#connectionCount === countBefore) this.#acceptedStall = Math.max(this.#acceptedStall, stall);
+    }
   }
 
   async #run(): Promise<void> {
@@ -91,7 +127,8 @@ export class StallCheck {
     }
     while (this.#needsRound && this.#roundsLeft-- > 0) await this.#readRound();
     this.#waiting = undefined;
-    this.#endedCount++;
+    this.#acceptedStall = this.#latestStall;
+    this.#checkedStall = this.#latestStall;
     for (const connection of this.#ports.connections()) connection.endStallCheck();
     for (const action of waiting) action();
   }

@@ -145,7 +145,11 @@ export class SimulatedConnections {
         () => true,
         () => true,
       ),
-      stalls: new StallCheck({ detectStall: nothing, connections: () => this.#connections }),
+      stalls: new StallCheck({
+        detectStall: nothing,
+        connections: () => this.#connections,
+        nowMs: () => this.queue.nowMs,
+      }),
       reconnects: new ReconnectPolicy(() => this.hasQuorum),
       onClose: (connection: Connection) => this.#connections.delete(connection),
       localSize: () => 0,

@@ -11,7 +11,7 @@ test("Connection leaves in the socket what comes while the node has enough to do
   const ports = {
     services: { isSecured: false, wallMs: () => 0, keyspace, counters: {} },
     limits: { argumentsMax: 10, argumentBytesMax: 1024 * 1024, requestBytesMax: 1024 * 1024 },
-    stalls: new StallCheck({ detectStall: () => {}, connections: () => [] }),
+    stalls: new StallCheck({ detectStall: () => {}, connections: () => [], nowMs: () => 0 }),
     nowMs: () => 0,
     barrier: { pass: (handle: () => void) => handle() },
     commandOf: () => undefined,
