@@ -263,6 +263,17 @@ describe.each([
     expect(port.queue.nowMs).toBeLessThan(7_100);
   });
 
+  test("PUBLISH runs behind a refused write on a node that is cut off", async () => {
+    const port = refusingPort(false);
+    Object.assign(port.ports.services.pubSub, { publish: () => 1 });
+    const redis = port.connect();
+    await pass(port, 5_000);
+
+    const replies = await port.finish(send(redis, ["set", "k", "v"], ["publish", "c", "m"]));
+
+    expect(replies).toMatch(/^-NOREPLICAS .*\r\n:1\r\n$/);
+  });
+
   test("a node that is cut off closes a hundred connections in a second", async () => {
     const port = refusingPort(false);
     const all = Array.from({ length: 150 }, () => port.connect());

@@ -257,7 +257,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     // Input that was read ahead after a stall would otherwise still be in the socket, and must not fail.
     const readAheadBytes = Math.max(0, this.#parser.pendingBytes - 2 * INPUT_BYTES_HIGH);
     if (!isUnordered) this.#outageBytes = this.#receivedBytes - readAheadBytes;
-    if (this.#isDismissed || !hasEffects(call) || stalls.isRunning()) return;
+    if (this.#isDismissed || !hasCommand(call, mayWrite) || stalls.isRunning()) return;
     this.#isDismissed = reconnects.maybeAdmit({ sinceMs: this.#sinceMs, nowMs: nowMs() });
     if (this.#isDismissed) this.afterRunning(() => this.#endInput());
   }
@@ -398,7 +398,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
 
   #start({ call, handler, isGrouped }: Step): void {
     // The write of a grouped command may be stored already.
-    if ((this.#isDismissed || this.#presence.isAbandoned) && !isGrouped && hasEffects(call)) {
+    if (!isGrouped && this.#isRefused(call)) {
       call.done(errorOf(this.#isDismissed ? notRunAfter(this.#outageReply) : ABANDONED, true));
       return;
     }
@@ -407,6 +407,12 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#lookups.reader = call;
     runHandler(handler, call, this.#context);
     this.#lookups.reader = undefined;
+  }
+
+  #isRefused(call: Call): boolean {
+    if (this.#presence.isAbandoned) return hasCommand(call, hasEffects);
+    // Publishing needs no quorum, and all subscribers may be on this node.
+    return this.#isDismissed && hasCommand(call, mayWrite);
   }
 
   #writeEnded(): void {
@@ -477,8 +483,12 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 }
 
-/** Whether the command, or one of its transaction, may write or publish. */
-function hasEffects(call: Call): boolean {
+/** Whether the command, or one of its transaction, matches. */
+function hasCommand(call: Call, isMatch: (command: Queued) => boolean): boolean {
   const commands: readonly Queued[] = call.transaction?.queue ?? [call];
-  return commands.some((command) => mayWrite(command) || command.spec.name.endsWith("publish"));
+  return commands.some(isMatch);
+}
+
+function hasEffects(command: Queued): boolean {
+  return mayWrite(command) || command.spec.name.endsWith("publish");
 }
