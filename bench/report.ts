@@ -28,6 +28,7 @@ const HELP = `Usage: npm run bench -- report [options]
 Needs Linux, an idle machine, Valkey 9.1 or later, and for express \`test/system/adapters/run.sh --install\`.
 The pages name the commit of the last run, so use --only on the code of their other tables.
 Exits with 1 if a table or a run could not be measured. Failed calls are results, and do not count.
+A table with an impossible figure, such as more failures than calls, is neither printed nor written.
 `;
 
 const OPTIONS = {

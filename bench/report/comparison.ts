@@ -37,28 +37,36 @@ export interface Comparison {
   readonly peer: Measured;
 }
 
-type Pair<Value> = Readonly<Record<"own" | "peer", Value>>;
+interface Applications {
+  /** By the title of their rows. Rows whose rates a reader will compare belong in the same rounds. */
+  readonly own: ReadonlyMap<string, Application>;
+  readonly peer: Application;
+}
 
-interface Plan extends Pick<Comparison, "title" | "side"> {
+interface Plan {
+  readonly side: OwnSide;
   readonly rounds: number;
   readonly turn: Load;
   /** The length of a step of the warm-up. */
-  readonly stepMs: Pair<number>;
+  readonly stepMs: Readonly<Record<keyof Applications, number>>;
 }
 
-/** Warms up both applications, and then lets them take turns. */
-export async function compare({ own, peer }: Pair<Application>, plan: Plan): Promise<Comparison> {
-  const { title, side, turn, stepMs } = plan;
+/** Warms up the applications, and then lets them take turns. Returns a comparison for each of `own`. */
+export async function compare({ own, peer }: Applications, plan: Plan): Promise<Comparison[]> {
+  const { side, rounds, turn, stepMs } = plan;
+  const titles = [...own.keys()];
   const warmUps = await warmUp([
-    () => own.ask({ ...turn, ms: stepMs.own }),
+    ...[...own.values()].map((application) => () => application.ask({ ...turn, ms: stepMs.own })),
     () => peer.ask({ ...turn, ms: stepMs.peer }),
   ]);
-  console.log(`${title}, warm-up of ${side} and Valkey: ${JSON.stringify(warmUps)}`);
-  const runs = await alternate([side, "Valkey"], plan, (next) => (next === side ? own : peer).ask(turn));
-  return {
+  console.log(`${side}, warm-up of ${titles.join("; ")} and Valkey: ${JSON.stringify(warmUps)}`);
+  const runs = await alternate([...titles, "Valkey"], { title: side, rounds }, (title) =>
+    (own.get(title) ?? peer).ask(turn),
+  );
+  return titles.map((title, index) => ({
     title,
     side,
-    own: { runs: runs[side], warmUp: warmUps[0] },
-    peer: { runs: runs.Valkey, warmUp: warmUps[1] },
-  };
+    own: { runs: runs[title] ?? [], warmUp: warmUps[index] },
+    peer: { runs: runs.Valkey ?? [], warmUp: warmUps.at(-1) },
+  }));
 }

@@ -1,12 +1,11 @@
 // The layout of the tables that compare throughput and processor time with Valkey in a closed loop.
 
 import { formatCount } from "../../src/base/text/text-table.ts";
-import { median } from "../lib/median.ts";
 import { PORT_MODES } from "../lib/redis-port.ts";
-import type { Comparison, Measured, Turn } from "./comparison.ts";
-import { eachRound, figuresOf, formatCost, formatFigure, spread } from "./figures.ts";
-import { type OwnSide, SIDE_TITLES } from "./method.ts";
-import { SUMMARY_LABELS, type SummaryLabel, type SummaryRow } from "./summary.ts";
+import type { Comparison, Turn } from "./comparison.ts";
+import { eachRound, formatCost, formatFigure, medianOf, spread } from "./figures.ts";
+import { type OwnSide, type Runs, SIDE_TITLES } from "./method.ts";
+import { type PairedRuns, type SummaryLabel, type SummaryRow, summaryRow } from "./summary.ts";
 import type { Table } from "./table.ts";
 
 const PORT_HEAD = { port: "Redis port, relative", "port-unordered": "unordered" } as const;
@@ -27,15 +26,21 @@ export function costTable(subject: string, comparisons: readonly Comparison[]): 
   return { head: [...head, ...modes.map((mode) => PORT_HEAD[mode])], rows, note: noteOn(comparisons) };
 }
 
-/** Returns each side's medians in the comparisons with this title. Valkey's are those beside the SDK. */
+/** Returns each side's median ratio in the comparisons with this title, as {@link costTable} prints it. */
 export function costSummary(
   label: SummaryLabel,
   title: string,
   comparisons: readonly Comparison[],
 ): SummaryRow {
-  const sdk = find(comparisons, { title, side: "Ringhold" });
-  const ports = PORT_MODES.map((side) => find(comparisons, { title, side })?.own);
-  return [SUMMARY_LABELS[label], ...[sdk?.own, ...ports, sdk?.peer].map(summarize)];
+  const sideOf = (side: OwnSide): Comparison | undefined => find(comparisons, { title, side });
+  return summaryRow(
+    label,
+    (side) => pairOf(sideOf(side)),
+    (pair, side) => {
+      const cell = `${formatFigure(medianOf(ratiosOf(pair), Number))}×`;
+      return sideOf(side)?.own.warmUp?.isLevel === false ? `${cell} (still rising)` : cell;
+    },
+  );
 }
 
 function find(
@@ -45,23 +50,20 @@ function find(
   return comparisons.find((comparison) => comparison.title === title && comparison.side === side);
 }
 
-/** Divides the rates within each round, which cancels slow changes of the machine's speed. */
 function relative(comparison: Pick<Comparison, "own" | "peer"> | undefined): string {
-  if (comparison === undefined) return "";
-  const ratios = comparison.own.runs.map((turn, round) => {
-    const peer = comparison.peer.runs[round];
-    return turn === undefined || peer === undefined ? undefined : turn.rate / peer.rate;
-  });
-  return spread(ratios, Number);
+  return comparison === undefined ? "" : spread(ratiosOf(pairOf(comparison)), Number);
 }
 
-function summarize(measured: Measured | undefined): string {
-  if (measured === undefined) return "";
-  const { runs, warmUp } = measured;
-  if (runs.includes(undefined)) return "aborted";
-  const middle = (read: (turn: Turn) => number): string => formatFigure(median(figuresOf(runs, read)));
-  const cell = `${middle((turn) => turn.rate)}/s, ${middle((turn) => turn.appMicros + turn.serverMicros)} µs`;
-  return warmUp?.isLevel === false ? `${cell} (still rising)` : cell;
+function pairOf(comparison: Pick<Comparison, "own" | "peer"> | undefined): PairedRuns<Turn> {
+  return { own: comparison?.own.runs ?? [], peer: comparison?.peer.runs ?? [] };
+}
+
+/** Divides the rates within each round, which cancels slow changes of the machine's speed. */
+function ratiosOf({ own, peer }: PairedRuns<Turn>): Runs<number> {
+  return own.map((turn, round) => {
+    const beside = peer[round];
+    return turn === undefined || beside === undefined ? undefined : turn.rate / beside.rate;
+  });
 }
 
 function noteOn(comparisons: readonly Comparison[]): string {

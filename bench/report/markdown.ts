@@ -1,6 +1,6 @@
 // Puts tables into Markdown pages, between the comments `<!-- report:NAME -->` and `<!-- /report:NAME -->`.
 
-import { SUMMARY_HEAD, SUMMARY_LABELS, SUMMARY_NOTE, type SummaryRow } from "./summary.ts";
+import { SUMMARY_HEAD, SUMMARY_LABELS, type SummaryRow } from "./summary.ts";
 import type { Table } from "./table.ts";
 
 /** Returns the table with its note. */
@@ -21,7 +21,7 @@ export function withSummary(page: string, rows: readonly SummaryRow[]): string {
     const newest = Object.values(SUMMARY_LABELS).flatMap(
       (label) => lines.find((line) => line.startsWith(renderRow([label]))) ?? [],
     );
-    return [renderMarkdown({ head: SUMMARY_HEAD, rows: [] }), ...newest, "", SUMMARY_NOTE].join("\n");
+    return [renderMarkdown({ head: SUMMARY_HEAD, rows: [] }), ...newest].join("\n");
   });
 }
 

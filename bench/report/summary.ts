@@ -1,40 +1,36 @@
-// The README's table: what a kill does, and what calls and web requests cost. Several tables give its rows.
+// The README's table. Each cell compares one side with the runs of Valkey that took turns with it.
 
-import { type Runs, SIDES, type Side } from "./method.ts";
+import { OWN_SIDES, type OwnSide, type Runs } from "./method.ts";
 
-export const SUMMARY_HEAD = ["three nodes", "SDK", "Redis port", "Redis port, unordered", "Valkey"] as const;
+export const SUMMARY_HEAD = ["three nodes, relative to Valkey", "SDK", "Redis port", "Redis port, unordered"];
 
 /** The first cells of the rows, in their order. */
 export const SUMMARY_LABELS = {
-  kill: "failed calls when a node is killed, at 2,000 a second",
-  killSlowest: "slowest call in those kills",
-  production: "production workloads with a kill: runs without a failed call",
-  productionWorst: "failed calls in the worst run",
-  get: "`get`, 64 callers",
-  set: "`set`, 64 callers",
-  increment: "`increment`, 64 callers",
-  loneIncrement: "`increment`, 1 caller",
-  express: "Express request, 64 in flight",
-  lightExpress: "Express request, 8 in flight",
+  kill: "failed calls when a node is killed",
+  join: "time for a fourth node to join",
+  get: "`get` calls a second",
+  set: "`set` calls a second",
+  increment: "`increment` calls a second",
+  express: "Express requests a second",
 } as const;
 export type SummaryLabel = keyof typeof SUMMARY_LABELS;
 
-export const SUMMARY_NOTE = `Rates are medians, and µs are the processor time of the application and all servers for one call. Redis clients use a
-node that survives. Valkey is a cluster in the first two rows, has two replicas in the next two, and is otherwise one
-server.`;
-
-/** A label, and a cell for each side. */
+/** A label, and a cell for each of Ringhold's sides. */
 export type SummaryRow = readonly string[];
 
-/** Returns a row with the `cell` of each side, unless one of its runs was aborted. */
+/** The runs of one side, and those of Valkey between them. */
+export type PairedRuns<Result> = Readonly<Record<"own" | "peer", Runs<Result>>>;
+
+/** Returns a row with the `cell` of each side that was measured, unless a run of its pair was aborted. */
 export function summaryRow<Result>(
   label: SummaryLabel,
-  runs: Readonly<Record<Side, Runs<Result>>>,
-  cell: (results: readonly Result[], side: Side) => string,
+  pairOf: (side: OwnSide) => PairedRuns<Result>,
+  cell: (pair: PairedRuns<Result>, side: OwnSide) => string,
 ): SummaryRow {
-  const cells = SIDES.map((side) => {
-    const results = runs[side].filter((run) => run !== undefined);
-    return results.length < runs[side].length ? "aborted" : cell(results, side);
+  const cells = OWN_SIDES.map((side) => {
+    const pair = pairOf(side);
+    if (pair.own.length === 0) return "";
+    return [...pair.own, ...pair.peer].includes(undefined) ? "aborted" : cell(pair, side);
   });
   return [SUMMARY_LABELS[label], ...cells];
 }

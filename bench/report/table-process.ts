@@ -10,11 +10,14 @@ import type { Table, TableName } from "./table.ts";
 const FILE = fileURLToPath(import.meta.url);
 /** A table that prints nothing for this long is killed. Each run prints a line, within about a minute. */
 const SILENCE_MS_MAX = 300_000;
+/** Progress lines would keep a stuck table alive, so it is also killed after this long. */
+const TABLE_MS_MAX = 1_800_000;
 
 const MODULES: Record<TableName, () => Promise<{ measure(method: Method): Table | Promise<Table> }>> = {
   production: () => import("./tables/production.ts"),
   kill: () => import("./tables/kill.ts"),
   join: () => import("./tables/join.ts"),
+  restart: () => import("./tables/restart.ts"),
   calls: () => import("./tables/calls.ts"),
   express: () => import("./tables/express.ts"),
   cold: () => import("./tables/cold.ts"),
@@ -34,6 +37,8 @@ export interface Outcome {
 export async function measureInProcess(name: TableName, method: Method): Promise<Outcome> {
   const child = fork(FILE, [name, JSON.stringify(method)], {
     detached: true,
+    timeout: TABLE_MS_MAX,
+    killSignal: "SIGKILL",
     stdio: ["ignore", "pipe", "inherit", "ipc"],
   });
   const exited = once(child, "exit");

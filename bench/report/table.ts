@@ -6,6 +6,7 @@ export const TABLE_NAMES = [
   "production",
   "kill",
   "join",
+  "restart",
   "calls",
   "express",
   "cold",

@@ -30,10 +30,14 @@ export interface FailoverResult {
   readonly maxMs: number;
   /** The calls that ended before the kill. */
   readonly warmUp: { readonly calls: number; readonly failed: number };
+  /** Whether calls failed or were slow just before the kill. The other figures then say nothing about it. */
+  readonly wasOverloaded: boolean;
 }
 
 /** A call that takes longer than this counts as affected by the failover. */
 const UNDISTURBED_MS_MAX = 250;
+/** A backlog ends slow or failed calls more often than this. */
+const CALM_MS_MIN = 500;
 /** Warm-up before the kill: new processes spend some seconds in JIT compilation. */
 const WARM_UP_MS = 6_000;
 
@@ -70,6 +74,7 @@ export async function measureFailover(
   await sleep(options.warmUpMs ?? WARM_UP_MS);
   const killedMs = performance.now();
   load.killedMs = killedMs;
+  const wasOverloaded = killedMs - load.lastTroubleMs < CALM_MS_MIN;
   process.kill(pids[options.victim]!, "SIGKILL");
   await sleep(options.watchMs);
   await paced.stop();
@@ -84,6 +89,7 @@ export async function measureFailover(
     p999Ms: histogram.percentileMs(99.9),
     maxMs: histogram.maxMs,
     warmUp,
+    wasOverloaded,
   };
 }
 
@@ -96,7 +102,7 @@ class Load {
   readonly warmUp = { calls: 0, failed: 0 };
   failed = 0;
   killedMs = Number.POSITIVE_INFINITY;
-  lastTroubleMs = 0;
+  lastTroubleMs = Number.NEGATIVE_INFINITY;
 
   constructor(target: Target, { keys = Number.POSITIVE_INFINITY, valueBytes = 5 }: Traffic) {
     this.#target = target;
@@ -113,6 +119,7 @@ class Load {
       hasFailed = true;
     }
     const endMs = performance.now();
+    if (hasFailed || endMs - dueMs > UNDISTURBED_MS_MAX) this.lastTroubleMs = endMs;
     if (endMs < this.killedMs) {
       this.warmUp.calls++;
       if (hasFailed) this.warmUp.failed++;
@@ -120,7 +127,6 @@ class Load {
     }
     this.histogram.record(endMs - dueMs);
     if (hasFailed) this.failed++;
-    if (hasFailed || endMs - dueMs > UNDISTURBED_MS_MAX) this.lastTroubleMs = endMs;
   }
 }
 
@@ -129,6 +135,7 @@ function report(result: FailoverResult): void {
     `${result.failed} of ${result.calls} calls failed`,
     `disturbed for ${(result.disturbedMs / 1_000).toFixed(2)} s`,
     `p50 ${result.p50Ms.toFixed(1)} ms, p99.9 ${result.p999Ms.toFixed(0)} ms, longest ${result.maxMs.toFixed(0)} ms`,
+    ...(result.wasOverloaded ? ["overloaded before the kill: lower --rate"] : []),
   ];
   process.stdout.write(`${result.name.padEnd(50)} ${facts.join("; ")}\n`);
 }

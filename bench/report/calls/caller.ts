@@ -20,9 +20,11 @@ async function serve(task: Task): Promise<void> {
   const { client, addresses, pids, operation, hasDocuments } = task;
   const calls = await openClient(client, addresses, task);
   const length = operation === "increment" ? 5_000 : 200;
+  // Asynchronous writes take turns with default ones, which would have to repair shared keys.
+  const suffix = client === "ringhold+async" ? "-async" : "";
   const keys = Array.from(
     { length },
-    (_, index) => `${operation}:${hasDocuments ? "document" : "small"}:${index}`,
+    (_, index) => `${operation}${suffix}:${hasDocuments ? "document" : "small"}:${index}`,
   );
   if (operation === "get") for (const key of keys) await calls.set(key);
   let made = 0;

@@ -3,24 +3,42 @@
 import type { Callers, Phase, PhaseReport } from "./callers.ts";
 
 const CAPACITY_MS = 2_000;
+export const OVERLOAD_MS = 5_000;
 /** The numbers of concurrent callers per process that are tried to find the cluster's capacity. */
 const OUTSTANDING = [128, 512, 1_024, 2_048];
+/** A round is aborted if the goodput still rises after this many offers. */
+const OFFERS_MAX = 8;
 
-/** Returns the highest goodput of warm servers. `scale` multiplies the durations. */
-export async function findCapacity(
+/** The outcome of offering twice the `capacity`. Both rates are successful calls a second. */
+export interface Overload {
+  readonly capacity: number;
+  readonly goodput: number;
+  readonly reports: readonly PhaseReport[];
+}
+
+/**
+ * Measures the capacity, and at once offers twice as much. A closed loop can underestimate the capacity. So a
+ * higher goodput under the offer becomes the capacity, and twice that is offered. `scale` multiplies durations.
+ */
+export async function offerTwiceCapacity(
   callers: readonly Callers[],
-  { sets, scale = 1 }: { readonly sets: number; readonly scale?: number },
-): Promise<number> {
-  const ms = scale * CAPACITY_MS;
-  // More concurrent callers improve batching up to a point, and then only queue. So try several levels, and
-  // take the highest throughput as the capacity.
+  { sets, scale }: { readonly sets: number; readonly scale: number },
+): Promise<Overload> {
+  const [probeMs, ms] = [scale * CAPACITY_MS, scale * OVERLOAD_MS];
+  // More concurrent callers improve batching up to a point, and then only queue. So try several levels.
   let capacity = 0;
   for (const outstanding of OUTSTANDING) {
-    const reports = await together(callers, { ms, callers: outstanding, sets });
-    capacity = Math.max(capacity, (sum(reports, ({ succeeded }) => succeeded) * 1_000) / ms);
+    const reports = await together(callers, { ms: probeMs, callers: outstanding, sets });
+    capacity = Math.max(capacity, goodputOf(reports, probeMs));
   }
-  const loaded = await together(callers, { ms, rate: 2 * capacity, sets });
-  return Math.max(capacity, (sum(loaded, ({ succeeded }) => succeeded) * 1_000) / ms);
+  for (let offer = 0; offer < OFFERS_MAX; offer++) {
+    const reports = await together(callers, { ms, rate: 2 * capacity, sets });
+    const goodput = goodputOf(reports, ms);
+    if (goodput <= capacity) return { capacity, goodput, reports };
+    console.log(`The capacity rises from ${Math.round(capacity)} to ${Math.round(goodput)} calls a second`);
+    capacity = goodput;
+  }
+  throw new Error(`The capacity still rises after ${OFFERS_MAX} offers: use an idle machine`);
 }
 
 /** Returns the successful calls a second of a phase of `ms`, or until its last success if that is later. */

@@ -22,6 +22,8 @@ interface Row extends Workload {
   readonly client?: ClientName;
   readonly peerClient?: ClientName;
   readonly isAtPort?: boolean;
+  /** Whether the SDK also makes the calls with `write: "async"`, in the same rounds. */
+  readonly hasAsync?: boolean;
   readonly summary?: SummaryLabel;
 }
 
@@ -31,9 +33,8 @@ const ROWS: readonly Row[] = [
   { operation: "get", callers: 1 },
   { operation: "set", callers: 64, isAtPort: true, summary: "set" },
   { operation: "set", callers: 1 },
-  { operation: "increment", callers: 64, isAtPort: true, summary: "increment" },
-  { operation: "increment", callers: 1, summary: "loneIncrement" },
-  { operation: "increment", callers: 64, detail: ", `async`", client: "ringhold+async" },
+  { operation: "increment", callers: 64, isAtPort: true, hasAsync: true, summary: "increment" },
+  { operation: "increment", callers: 1 },
   { operation: "get", callers: 8, detail: ", documents", hasDocuments: true },
   { operation: "set", callers: 8, detail: ", documents", hasDocuments: true },
   {
@@ -58,7 +59,7 @@ export async function measure(method: Method): Promise<Table> {
     const nodes = await startServers(side);
     try {
       for (const row of ROWS.filter(({ isAtPort }) => isAtPort || side === "Ringhold"))
-        comparisons.push(await compareRow(row, { ...method, side, nodes, valkey }));
+        comparisons.push(...(await compareRow(row, { ...method, side, nodes, valkey })));
     } finally {
       await nodes.stop();
     }
@@ -70,25 +71,29 @@ export async function measure(method: Method): Promise<Table> {
   return { ...costTable("calls", comparisons), summary };
 }
 
-async function compareRow(row: Row, { side, nodes, valkey, rounds, scale }: Setup): Promise<Comparison> {
+async function compareRow(row: Row, { side, nodes, valkey, rounds, scale }: Setup): Promise<Comparison[]> {
   const isLone = row.callers === 1;
   const { peerClient = isLone ? "ioredis" : "ioredis+auto", client = "ringhold" } = row;
-  const own = await startCaller({ ...row, ...nodes, client: side === "Ringhold" ? client : peerClient });
+  const main = await startCaller({ ...row, ...nodes, client: side === "Ringhold" ? client : peerClient });
+  const own = new Map([[titleOf(row), main]]);
+  if (row.hasAsync && side === "Ringhold") {
+    const title = titleOf({ ...row, detail: ", `async`" });
+    own.set(title, await startCaller({ ...row, ...nodes, client: "ringhold+async" }));
+  }
   const peer = await startCaller({ ...row, ...valkey, client: peerClient });
-  if (isLone) for (const caller of [peer, own]) await caller.ask({ callers: 64, ms: HEAD_START_MS * scale });
+  if (isLone) for (const caller of [peer, main]) await caller.ask({ callers: 64, ms: HEAD_START_MS * scale });
   const areNodesCold = !isLone && client !== "ringhold+near";
-  const comparison = await compare(
+  const comparisons = await compare(
     { own, peer },
     {
-      title: titleOf(row),
       side,
       rounds,
       turn: { callers: row.callers, ms: TURN_MS * scale },
       stepMs: { own: scale * (areNodesCold ? LONG_STEP_MS : SHORT_STEP_MS), peer: scale * SHORT_STEP_MS },
     },
   );
-  for (const caller of [own, peer]) await caller.stop();
-  return comparison;
+  for (const caller of [...own.values(), peer]) await caller.stop();
+  return comparisons;
 }
 
 function titleOf({ operation, detail = "", callers }: Row): string {

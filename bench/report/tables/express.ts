@@ -28,7 +28,8 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
       peer: scale * (comparisons.length === 0 ? LONG_STEP_MS : SHORT_STEP_MS),
     };
     const turn = { callers: row.callers, ms: TURN_MS * scale };
-    comparisons.push(await compare({ own, peer }, { title: row.title, side, rounds, turn, stepMs }));
+    const applications = { own: new Map([[row.title, own]]), peer };
+    comparisons.push(...(await compare(applications, { side, rounds, turn, stepMs })));
   };
   for (const side of OWN_SIDES) {
     const own = await startApplication(side);
@@ -39,9 +40,6 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
   const local = await startApplication("local");
   await compareRow(local, "Ringhold", LOCAL);
   for (const application of [local, peer]) await application.stop();
-  const summary = [
-    costSummary("express", BUSY.title, comparisons),
-    costSummary("lightExpress", LIGHT.title, comparisons),
-  ];
+  const summary = [costSummary("express", BUSY.title, comparisons)];
   return { ...costTable("requests", comparisons), summary };
 }

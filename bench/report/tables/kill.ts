@@ -6,10 +6,10 @@ import { type Servers, startRedisCluster } from "../../../src/benchmarks/peers/s
 import { commandFile } from "../../../src/local/node-process.ts";
 import { startWithPorts } from "../../lib/redis-port.ts";
 import { TIMEOUT_MS } from "../../lib/timeout.ts";
-import { failedOf, formatFigure, spread, totalOf } from "../figures.ts";
-import { alternate, type Method, OWN_SIDES, SIDE_TITLES } from "../method.ts";
+import { failedOf, spread, totalOf } from "../figures.ts";
+import { alternate, type Method, OWN_SIDES, type Runs, SIDE_TITLES } from "../method.ts";
 import { startServers } from "../servers.ts";
-import { summaryRow } from "../summary.ts";
+import { type PairedRuns, summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
 
 /** An ordered Redis connection falls behind on cold nodes, and needs about 15 s to catch up. */
@@ -21,30 +21,37 @@ const WATCH_MS = 7_000;
 const ROWS = [...OWN_SIDES, "port-cluster", "Valkey"] as const;
 type Row = (typeof ROWS)[number];
 const TITLES = { ...SIDE_TITLES, "port-cluster": "Redis port, unordered, cluster client" };
+const OVERLOADED = "overloaded before the kill";
 
 export async function measure({ rounds, scale }: Method): Promise<Table> {
-  const runs = await alternate(ROWS, { title: "kill", rounds }, (side) => kill(side, scale));
+  return killTable(await alternate(ROWS, { title: "kill", rounds }, (side) => kill(side, scale)));
+}
+
+/** Returns the table of these runs. A kill is not blamed for the calls of a side that was already overloaded. */
+export function killTable(runs: Readonly<Record<Row, Runs<FailoverResult>>>): Table {
   return {
     head: ["cache", "failed before the kill", "failed after it", "slowest call, ms", "disturbed for, ms"],
     rows: ROWS.map((side) => [
       TITLES[side],
       failedOf(runs[side].map((run) => run?.warmUp)),
-      failedOf(runs[side]),
-      spread(runs[side], (run) => run.maxMs),
-      spread(runs[side], (run) => run.disturbedMs),
+      ...effects(runs[side]),
     ]),
-    summary: [
-      summaryRow("kill", runs, (results) => {
-        const [failed, calls] = [totalOf(results, (run) => run.failed), totalOf(results, (run) => run.calls)];
-        return `${formatCount(failed)} of ${formatCount(calls)}`;
-      }),
-      summaryRow(
-        "killSlowest",
-        runs,
-        (results) => `${formatFigure(Math.max(...results.map((run) => run.maxMs)))} ms`,
-      ),
-    ],
+    summary: [summaryRow("kill", (side) => ({ own: runs[side], peer: runs.Valkey }), summarize)],
   };
+}
+
+function effects(runs: Runs<FailoverResult>): string[] {
+  const calm = runs.filter((run) => !run?.wasOverloaded);
+  if (calm.length === 0) return [OVERLOADED, "", ""];
+  const others = calm.length === runs.length ? "" : `; otherwise ${OVERLOADED}`;
+  return [failedOf(calm) + others, spread(calm, (run) => run.maxMs), spread(calm, (run) => run.disturbedMs)];
+}
+
+/** Gives both totals, because a ratio of 0 would hide how many calls Valkey failed. */
+function summarize({ own, peer }: PairedRuns<FailoverResult>): string {
+  if (own.some((run) => run?.wasOverloaded)) return OVERLOADED;
+  if (peer.some((run) => run?.wasOverloaded)) return `Valkey ${OVERLOADED}`;
+  return [own, peer].map((runs) => formatCount(totalOf(runs, (run) => run.failed))).join(" against ");
 }
 
 function start(side: Row): Promise<Servers> {

@@ -1,62 +1,54 @@
 // How much of its capacity a cache keeps when it is offered twice as much.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatFigure, spread } from "../figures.ts";
-import { alternate, MAIN_SIDES, type MainSide, type Method } from "../method.ts";
+import { percent, spread } from "../figures.ts";
+import { alternate, MAIN_SIDES, type Method } from "../method.ts";
 import { type Callers, startCallers } from "../overload/callers.ts";
 import { keepTo } from "../overload/cores.ts";
-import { findCapacity, goodputOf, most, sum, together } from "../overload/goodput.ts";
+import { goodputOf, most, OVERLOAD_MS, offerTwiceCapacity, sum, together } from "../overload/goodput.ts";
 import { startServers } from "../servers.ts";
 import type { Table } from "../table.ts";
 import { LONG_STEP_MS, SHORT_STEP_MS, warmUp } from "../warm-up.ts";
 
 const SETS = 0.5;
-const OVERLOAD_MS = 5_000;
 /** Lets the servers work off the calls that timed out in the run before. */
 const REST_MS = 1_000;
 const STEP_MS = { Ringhold: LONG_STEP_MS, Valkey: SHORT_STEP_MS } as const;
 
-interface Load {
-  readonly callers: readonly Callers[];
-  readonly capacity: number;
-  readonly isLevel: boolean;
-}
-
-type Result = Readonly<Record<"percent" | "made" | "refused" | "failed" | "p50Ms", number>>;
+type Result = Readonly<
+  Record<"capacity" | "offered" | "goodput" | "made" | "refused" | "failed" | "p50Ms", number>
+>;
 
 export async function measure({ rounds, scale }: Method): Promise<Table> {
   const areApart = keepTo("first");
-  const prepare = async (side: MainSide, addresses: readonly string[]): Promise<Load> => {
-    const task = { url: `${side === "Valkey" ? "redis" : "ringhold"}://${addresses.join()}`, areApart };
-    const callers = [await startCallers(task), await startCallers(task)];
-    const [warm] = await warmUp([() => saturate(callers, scale * STEP_MS[side])]);
-    const capacity = await findCapacity(callers, { sets: SETS, scale });
-    console.log(`${side}: ${JSON.stringify({ capacity, ...warm })}`);
-    return { callers, capacity, isLevel: warm?.isLevel === true };
-  };
   // The sides do not take turns: Valkey's clients need many seconds for their queues, in which nodes go cold.
   const rows: string[][] = [];
   for (const side of MAIN_SIDES) {
     const { addresses, stop } = await startServers(side);
-    const load = await prepare(side, addresses);
+    const task = { url: `${side === "Valkey" ? "redis" : "ringhold"}://${addresses.join()}`, areApart };
+    const callers = [await startCallers(task), await startCallers(task)];
+    const [warm] = await warmUp([() => saturate(callers, scale * STEP_MS[side])]);
+    console.log(`${side}, warm-up: ${JSON.stringify(warm)}`);
     const { [side]: runs } = await alternate([side], { title: "overload", rounds }, () =>
-      overload(load, OVERLOAD_MS * scale),
+      overload(callers, scale),
     );
-    for (const callers of load.callers) await callers.stop();
+    for (const each of callers) await each.stop();
     await stop();
     rows.push([
       side,
-      `${formatFigure(load.capacity)}${load.isLevel ? "" : " (still rising)"}`,
-      spread(runs, (run) => run.percent),
+      `${spread(runs, (run) => run.capacity)}${warm?.isLevel ? "" : " (still rising)"}`,
+      spread(runs, (run) => run.offered / run.capacity),
+      spread(runs, (run) => percent(run.goodput, { of: run.capacity })),
       spread(runs, (run) => run.p50Ms),
-      spread(runs, (run) => (100 * run.refused) / run.made),
-      spread(runs, (run) => (100 * run.failed) / run.made),
+      spread(runs, (run) => percent(run.refused, { of: run.made })),
+      spread(runs, (run) => percent(run.failed, { of: run.made })),
     ]);
   }
   return {
     head: [
       "cache",
       "capacity, calls a second",
+      "offered, × capacity",
       "successful, % of capacity",
       "their p50, ms",
       "refused, % of calls",
@@ -71,12 +63,16 @@ async function saturate(callers: readonly Callers[], ms: number): Promise<Record
   return { rate: goodputOf(reports, ms), failed: sum(reports, ({ made, succeeded }) => made - succeeded) };
 }
 
-async function overload({ callers, capacity }: Load, ms: number): Promise<Result> {
+async function overload(callers: readonly Callers[], scale: number): Promise<Result> {
   await sleep(REST_MS);
-  const reports = await together(callers, { ms, rate: 2 * capacity, sets: SETS });
+  const { capacity, goodput, reports } = await offerTwiceCapacity(callers, { sets: SETS, scale });
+  const made = sum(reports, (report) => report.made);
   return {
-    percent: (100 * goodputOf(reports, ms)) / capacity,
-    made: sum(reports, ({ made }) => made),
+    capacity,
+    // Clients that fall behind their schedule offer less than they should.
+    offered: (1_000 * made) / (OVERLOAD_MS * scale),
+    goodput,
+    made,
     refused: sum(reports, ({ refused }) => refused),
     failed: sum(reports, ({ made, succeeded, refused }) => made - succeeded - refused),
     p50Ms: most(reports, ({ p50Ms }) => p50Ms),

@@ -9,9 +9,8 @@ import { PORT_MODES } from "../../lib/redis-port.ts";
 import { plannedMicros } from "../../production/planned-micros.ts";
 import { PHASES, type Phases, type RunSize, runWorkload } from "../../production/run-workload.ts";
 import { WORKLOADS, type Workload } from "../../production/workloads.ts";
-import { eachRound, failedOf, formatCost, formatFigure } from "../figures.ts";
-import { type Method, noRuns, type Runs, runInOrder, SIDES, type Side } from "../method.ts";
-import { type SummaryRow, summaryRow } from "../summary.ts";
+import { eachRound, failedOf, formatCost } from "../figures.ts";
+import { type Method, type Runs, runInOrder, type Side } from "../method.ts";
 import type { Table } from "../table.ts";
 
 const HEAD = [
@@ -32,7 +31,7 @@ const ORDER: readonly Side[] = ["Ringhold", "Valkey", ...PORT_MODES, "Ringhold"]
 
 interface Run extends Phases {
   readonly failed: number;
-  /** Rounded to three digits, because it is computed from the phases' rates and planned lengths. */
+  /** The answered ones are rounded to three digits, being computed from rates and planned lengths. */
   readonly calls: number;
 }
 
@@ -40,7 +39,7 @@ type RunsBySide = Readonly<Record<Side, Runs<Run>>>;
 
 export async function measure({ scale, share }: Method): Promise<Table> {
   const rows: string[][] = [];
-  const all = noRuns<Run>();
+  const peerRuns: (Run | undefined)[] = [];
   for (const name of NAMES) {
     const published = WORKLOADS[name]!; // the name is one of its keys
     const workload = { ...published, rate: published.rate * share };
@@ -49,9 +48,9 @@ export async function measure({ scale, share }: Method): Promise<Table> {
     const planned = formatCount(plannedMicros(workload, packageFolder()));
     console.log(`workload ${name}: the nodes took ${measured} µs a call; ringhold plan estimates ${planned}`);
     rows.push([`${name}: ${describe(workload)}`, ...cellsOf(runs)]);
-    for (const side of SIDES) all[side].push(...runs[side]);
+    peerRuns.push(...runs.Valkey);
   }
-  return { head: HEAD, rows, note: noteOn(all.Valkey, share), summary: summarize(all, share) };
+  return { head: HEAD, rows, note: noteOn(peerRuns, share) };
 }
 
 async function run(side: Side, workload: Workload, scale: number): Promise<Run> {
@@ -73,7 +72,7 @@ async function run(side: Side, workload: Workload, scale: number): Promise<Run> 
     (sum, phase) => sum + (phases[phase].operationsPerSecond * ms[phase]) / 1_000,
     0,
   );
-  return { failed, calls: Number((answered + failed).toPrecision(3)), ...phases };
+  return { failed, calls: Number(answered.toPrecision(3)) + failed, ...phases };
 }
 
 function cellsOf(runs: RunsBySide): string[] {
@@ -92,21 +91,6 @@ function cellsOf(runs: RunsBySide): string[] {
 function noteOn(peer: Runs<Run>, share: number): string {
   const failures = peer.every((run) => run?.failed === 0) ? "none" : eachRound(peer, ({ failed }) => failed);
   return `Failed on Valkey: ${failures}.${share === 1 ? "" : ` These rates are ${share} of the published ones.`}`;
-}
-
-function summarize(all: RunsBySide, share: number): SummaryRow[] {
-  return [
-    summaryRow("production", all, (runs, side) => {
-      const remark = side === "Valkey" ? " (no kill)" : share === 1 ? "" : ` (at ${share} of the rates)`;
-      return `${runs.filter(({ failed }) => failed === 0).length} of ${runs.length}${remark}`;
-    }),
-    summaryRow("productionWorst", all, (runs) => {
-      const worst = runs.reduce((left, right) =>
-        right.failed / right.calls > left.failed / left.calls ? right : left,
-      );
-      return worst.failed === 0 ? "none" : `${formatCount(worst.failed)} of ${formatFigure(worst.calls)}`;
-    }),
-  ];
 }
 
 function describe({ rate, valueBytes, operation }: Workload): string {

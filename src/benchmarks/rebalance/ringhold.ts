@@ -19,6 +19,8 @@ import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.t
 /** Time until a dead node is evicted: less than the default 60 s, so that the benchmark need not wait. */
 const DEAD_GRACE_MS = 5_000;
 const SAFE_TIMEOUT_MS = 180_000;
+/** On shared cores, a million keys can take longer than a local cluster waits by default. */
+const JOIN = { timeoutMs: 600_000 } as const;
 const TIDY_TIMEOUT_MS = 20_000;
 const POLL_MS = 50;
 
@@ -113,7 +115,7 @@ class RingholdSubject implements Subject {
     const name = step === "add" ? cluster.nextName() : cluster.runningNodes().at(-1)!.name; // one is left
     const beginMs = performance.now();
     if (step === "restart") await cluster.stopNode(name);
-    const started = step === "add" ? cluster.add() : cluster.restart(name);
+    const started = step === "add" ? cluster.add(JOIN) : cluster.restart(name, JOIN);
     // Start timing the move when the node first answers, so that start-up and snapshots are not included.
     const isAnswering = async (): Promise<boolean> => {
       const node = cluster.nodes().find((each) => each.name === name);

@@ -1,18 +1,27 @@
 // How `npm run bench -- report` turns rounds into tables, and puts them into the manual.
 
 import { readFileSync } from "node:fs";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Comparison, Turn } from "../../../bench/report/comparison.ts";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { type Application, type Comparison, compare, type Turn } from "../../../bench/report/comparison.ts";
 import { costSummary, costTable } from "../../../bench/report/cost-table.ts";
-import { eachRound, failedOf, spread } from "../../../bench/report/figures.ts";
+import { eachRound, failedOf, percent, spread } from "../../../bench/report/figures.ts";
 import { renderMarkdown, withBlock, withSummary } from "../../../bench/report/markdown.ts";
 import { alternate, MAIN_SIDES, noRuns } from "../../../bench/report/method.ts";
-import { SUMMARY_LABELS, SUMMARY_NOTE } from "../../../bench/report/summary.ts";
+import type { Callers, Phase } from "../../../bench/report/overload/callers.ts";
+import { offerTwiceCapacity } from "../../../bench/report/overload/goodput.ts";
+import { SUMMARY_LABELS } from "../../../bench/report/summary.ts";
 import { TABLE_NAMES } from "../../../bench/report/table.ts";
+import { killTable } from "../../../bench/report/tables/kill.ts";
 import { warmUp } from "../../../bench/report/warm-up.ts";
+import type { FailoverResult } from "../../../src/benchmarks/failover.ts";
 
 const block = (name: string, text: string): string =>
   `<!-- report:${name} -->\n${text}\n<!-- /report:${name} -->\n`;
+
+beforeEach(() => {
+  for (const method of ["log", "error"] as const) vi.spyOn(console, method).mockReturnValue();
+  return () => vi.restoreAllMocks();
+});
 
 test("renderMarkdown puts the note below the table", () => {
   expect(renderMarkdown({ head: ["a", "b"], rows: [["1", "2"]], note: "Note." })).toBe(
@@ -44,9 +53,7 @@ test("withSummary replaces rows by their label, keeps those of other tables in o
     [kill, "added"],
   ]);
 
-  expect(after).toContain(
-    `---|\n| ${kill} | added |\n| ${get} | new |\n| ${set} | kept |\n\n${SUMMARY_NOTE}\n<!--`,
-  );
+  expect(after).toContain(`---|\n| ${kill} | added |\n| ${get} | new |\n| ${set} | kept |\n<!--`);
   expect(withSummary(after, [])).toBe(after);
 });
 
@@ -71,10 +78,85 @@ test("eachRound shows every round exactly, also an aborted one", () => {
   expect(eachRound([0, 1_204, undefined], Number)).toBe("0 / 1,204 / aborted");
 });
 
-test("failedOf gives the failed calls of every round with their denominator", () => {
-  const runs = [{ failed: 0, calls: 14_010 }, undefined, { failed: 3, calls: 14_002 }];
+test("failedOf gives the range of the calls when the rounds differ", () => {
+  const runs = [{ failed: 0, calls: 16_002 }, undefined, { failed: 16_015, calls: 16_015 }];
 
-  expect(failedOf(runs)).toBe("0 / aborted / 3 of 14,010");
+  expect(failedOf(runs)).toBe("0 / aborted / 16,015 of 16,002–16,015");
+});
+
+test.each([
+  ["failedOf", "16015 of 16002", () => failedOf([{ failed: 16_015, calls: 16_002 }])],
+  ["percent", "138 of 100", () => percent(138, { of: 100 })],
+  ["percent", "NaN", () => percent(0, { of: 0 })],
+  ["spread", "-1", () => spread([5, -1, 7], Number)],
+  ["eachRound", "NaN", () => eachRound([Number.NaN], Number)],
+])("%s refuses the impossible figure %s", (_, figure, format) => {
+  expect(format).toThrow(`Impossible figure ${figure}:`);
+});
+
+test("killTable blames the kill only for rounds that were not overloaded before it", () => {
+  const run = (failed: number, wasOverloaded = false): FailoverResult => ({
+    ...{ name: "", calls: 100, failed, disturbedMs: failed, p50Ms: 1, p999Ms: 1, maxMs: 10 + failed },
+    warmUp: { calls: 200, failed: wasOverloaded ? 190 : 0 },
+    wasOverloaded,
+  });
+
+  const { rows, summary } = killTable({
+    Ringhold: [run(0), run(1)],
+    port: [run(100, true), run(0)],
+    "port-unordered": [run(0), undefined],
+    "port-cluster": [run(100, true), run(100, true)],
+    Valkey: [run(10), run(20)],
+  });
+
+  const overloaded = "overloaded before the kill";
+  expect(rows[1]).toEqual(["Redis port", "190 / 0 of 200", `0 of 100; otherwise ${overloaded}`, "10", "0"]);
+  expect(rows[3]?.slice(2)).toEqual([overloaded, "", ""]);
+  expect(summary).toEqual([[SUMMARY_LABELS.kill, "1 against 30", overloaded, "aborted"]]);
+});
+
+describe("offerTwiceCapacity", () => {
+  /** Loads a cache that serves 100 calls a second in a closed loop, and `serve(rate)` in an open one. */
+  const offerTo = (serve: (rate: number) => number) => {
+    const ask = async ({ ms, rate }: Phase) => ({
+      made: ((rate ?? 100) * ms) / 1_000,
+      succeeded: ((rate === undefined ? 100 : serve(rate)) * ms) / 1_000,
+      ...{ refused: 0, p50Ms: 1, lastSuccessMs: ms },
+    });
+    return offerTwiceCapacity([{ ask } as Callers], { sets: 0, scale: 1 });
+  };
+
+  test("raises the capacity and the offer when the closed loop underestimated them", async () => {
+    const result = await offerTo((rate) => (rate <= 200 ? 138 : 120));
+
+    expect(result).toMatchObject({ capacity: 138, goodput: 120, reports: [{ made: 2 * 138 * 5 }] });
+  });
+
+  test("keeps the capacity when the cache collapses", async () => {
+    expect(await offerTo(() => 14)).toMatchObject({ capacity: 100, goodput: 14 });
+  });
+
+  test("rejects when no offer overloads the cache", async () => {
+    await expect(offerTo((rate) => rate)).rejects.toThrow("still rises");
+  });
+});
+
+test("compare ranks two rows correctly while the machine slows down", async () => {
+  let speed = 1;
+  const application = (rate: number): Application => ({
+    ask: async () => {
+      speed *= 0.95;
+      return { rate: rate * speed, appMicros: 1, serverMicros: 1, failed: 0 };
+    },
+    stop: async () => {},
+  });
+  const own = new Map(Object.entries({ usual: application(100), faster: application(110) }));
+  const plan = { rounds: 3, turn: { ms: 1, callers: 1 }, stepMs: { own: 1, peer: 1 } };
+
+  const [usual, faster] = await compare({ own, peer: application(500) }, { ...plan, side: "Ringhold" });
+
+  expect(faster!.own.runs[1]!.rate).toBeGreaterThan(usual!.own.runs[1]!.rate);
+  expect(faster!.peer).toEqual(usual!.peer);
 });
 
 describe("A comparison of costs", () => {
@@ -115,13 +197,14 @@ describe("A comparison of costs", () => {
     expect(note).toContain("Not level after the warm-up: Ringhold (rising).");
   });
 
-  test("is summarized by each side's medians, unless a run was aborted", () => {
-    expect(costSummary("get", "rising", [slow, rising, atPort])).toEqual([
+  test("is summarized by each side's ratio to the turns of Valkey beside it, unless a run was aborted", () => {
+    const unordered: Comparison = { ...atPort, side: "port-unordered", own: slow.own };
+
+    expect(costSummary("get", "rising", [slow, rising, atPort, unordered])).toEqual([
       SUMMARY_LABELS.get,
-      "200/s, 30 µs (still rising)",
+      "1.0× (still rising)",
       "aborted",
-      "",
-      "200/s, 30 µs",
+      "0.50×",
     ]);
   });
 });
@@ -149,10 +232,8 @@ describe("warmUp", () => {
 
 test("alternate goes on after a run that throws, and sets the exit code", async () => {
   const { exitCode } = process;
-  for (const method of ["log", "error"] as const) vi.spyOn(console, method).mockReturnValue();
   onTestFinished(() => {
     process.exitCode = exitCode;
-    vi.restoreAllMocks();
   });
   let count = 0;
 
