@@ -19,7 +19,6 @@ import { type TestContext, vi } from "vitest";
 import type { NodeStatus } from "../../src/core/status.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { ROOT } from "./ensure-built.ts";
-import { examplesOf, readPage } from "./pages.ts";
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -32,11 +31,6 @@ for await (const line of createInterface({ input: process.stdin })) {
   const value = await Promise.resolve(eval(line)).catch((error) => error.code);
   console.log("result", JSON.stringify({ value }));
 }`;
-
-/** The README's first TypeScript example, which is also JavaScript. */
-export function firstExample(): string {
-  return examplesOf(readPage("README.md")).find(({ language }) => language === "ts")!.text;
-}
 
 /** Expressions for {@link REPL}: store 200 keys, and count how many of them are there. */
 export const FILL = "cache.setMany(Array.from({ length: 200 }, (_, index) => [String(index), index]))";

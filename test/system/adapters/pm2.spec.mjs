@@ -1,4 +1,4 @@
-// The README's first example, unchanged, under PM2 in cluster mode. PM2 and the local cache get their own
+// A web application under PM2 in cluster mode. PM2 and the local cache get their own
 // folders, so they meet no other daemon or cache of this machine.
 //
 // @module-tag soak
@@ -22,10 +22,10 @@ import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { expect, test, vi } from "vitest";
 import { findFreePorts } from "../../../src/local/free-port.ts";
+import { WEB_APPLICATION } from "../../support/web-application.ts";
 
 const PATIENCE = { timeout: 60_000, interval: 100 };
 const LIBRARIES = join(import.meta.dirname, "node_modules");
-const readme = readFileSync(join(import.meta.dirname, "../../../README.md"), "utf8");
 /** Reports which worker serves a request, without a change to the example. */
 const OBSERVER = `require("node:diagnostics_channel")
   .subscribe("http.server.request.start", () => console.log("served by " + process.pid));`;
@@ -42,7 +42,7 @@ function hostsOf(folder) {
 }
 
 test.concurrent.for(["a local cache", "RINGHOLD_JOIN"])(
-  "The README's first example has one cache and one lock holder through pm2 reload, with %s",
+  "A web application has one cache and one lock holder through pm2 reload, with %s",
   {
     timeout: 240_000,
   },
@@ -71,7 +71,7 @@ test.concurrent.for(["a local cache", "RINGHOLD_JOIN"])(
     mkdirSync(join(folder, "node_modules"));
     symlinkSync(join(LIBRARIES, "ringhold"), join(folder, "node_modules/ringhold"));
     writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
-    writeFileSync(join(folder, "app.js"), /^```ts\n(.*?)^```$/ms.exec(readme)[1]);
+    writeFileSync(join(folder, "app.js"), WEB_APPLICATION);
     writeFileSync(join(folder, "observer.cjs"), OBSERVER);
     const log = join(folder, "out.log");
     const holders = () =>

@@ -1,5 +1,5 @@
-// Tests `createCache` in real applications: the README's first example under `node`, `node --watch` and
-// `node:cluster`, and embedded nodes during reloads and signals. test/system/adapters runs the example under
+// Tests `createCache` in real applications: a web server under `node`, `node --watch` and
+// `node:cluster`, and embedded nodes during reloads and signals. test/system/adapters runs it under
 // PM2.
 
 import { spawnSync } from "node:child_process";
@@ -12,17 +12,17 @@ import {
   type ApplicationProcess,
   COUNT,
   FILL,
-  firstExample,
   newAddresses,
 } from "../../support/application.ts";
+import { WEB_APPLICATION } from "../../support/web-application.ts";
 
 const PATIENCE = { timeout: 90_000, interval: 100 };
 const hasNamespaces = spawnSync("unshare", ["--net", "ip", "link", "add", "type", "veth"]).status === 0;
 
-describe.concurrent("The README's first example", () => {
+describe.concurrent("A web application", () => {
   async function startExample(context: TestContext, args: readonly string[]) {
     const app = new Application(context);
-    app.write("app.js", firstExample());
+    app.write("app.js", WEB_APPLICATION);
     app.write("workers.js", WORKERS);
     const [port] = await findFreePorts(1);
     const start = () => app.start(args, { PORT: String(port) });
@@ -67,7 +67,7 @@ describe.concurrent("The README's first example", () => {
     const before = await visit();
     await vi.waitFor(() => expect(holdersIn(main)).toHaveLength(1), PATIENCE);
 
-    app.write("app.js", firstExample());
+    app.write("app.js", WEB_APPLICATION);
 
     await vi.waitFor(() => expect(holdersIn(main)).toHaveLength(2), PATIENCE);
     expect(await visit()).toBeGreaterThan(before);

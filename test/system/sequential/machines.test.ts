@@ -1,4 +1,4 @@
-// The README's first example, unchanged and with default timeouts, on machines (network namespaces) under
+// A web application with default timeouts, on machines (network namespaces) under
 // PM2, and in containers (PID namespaces too). It needs root, an idle machine, and PM2 from
 // `bash test/system/adapters/run.sh --install`.
 // @module-tag soak
@@ -9,14 +9,9 @@ import { join } from "node:path";
 import { describe, expect, type TestContext, test, vi } from "vitest";
 import { HostNetwork } from "../../../cluster/namespaces.ts";
 import { connect } from "../../../src/index.ts";
-import {
-  Application,
-  type ApplicationProcess,
-  firstExample,
-  statusAt,
-  type Variables,
-} from "../../support/application.ts";
+import { Application, type ApplicationProcess, statusAt, type Variables } from "../../support/application.ts";
 import { ROOT } from "../../support/ensure-built.ts";
+import { WEB_APPLICATION } from "../../support/web-application.ts";
 
 const PATIENCE = { timeout: 120_000, interval: 250 };
 const SECRET = "a secret of sixteen bytes";
@@ -44,7 +39,7 @@ class Site {
     this.app.write("errors", "");
     this.network = HostNetwork.create(hosts);
     context.onTestFinished(() => this.network.remove());
-    for (const [name, text] of Object.entries({ app: firstExample(), visitor: VISITOR, cron: CRON }))
+    for (const [name, text] of Object.entries({ app: WEB_APPLICATION, visitor: VISITOR, cron: CRON }))
       this.app.write(`${name}.js`, text);
   }
 
@@ -88,7 +83,7 @@ class Site {
 }
 
 describe.runIf(HostNetwork.obstacle() === undefined)(
-  "The README's first example fails no call and loses no key",
+  "A web application fails no call and loses no key",
   () => {
     test.runIf(existsSync(PM2))(
       "under PM2, through reloads, crashes, scripts and a changed option",

@@ -1,4 +1,4 @@
-// Installs the package with each package manager and runs the README's program. Also runs package linters. A
+// Installs the package with each package manager and runs a web server. Also runs package linters. A
 // test is skipped if its tool is not on the PATH.
 
 import { execFile } from "node:child_process";
@@ -8,10 +8,11 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, type TestContext, test, vi } from "vitest";
-import { Application, firstExample } from "../../../support/application.ts";
+import { Application } from "../../../support/application.ts";
 import { ROOT } from "../../../support/ensure-built.ts";
 import { readPage } from "../../../support/pages.ts";
 import { hasProgram, run } from "../../../support/programs.ts";
+import { WEB_APPLICATION } from "../../../support/web-application.ts";
 import { pack } from "./pack.ts";
 
 const PATIENCE = { timeout: 120_000 };
@@ -28,7 +29,7 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** Installs the package in a new application, and runs the README's program there. */
+/** Installs the package in a new application, and runs a web server there. */
 async function installAndRun(context: TestContext, manager: string, source: string): Promise<void> {
   if (!(await hasProgram(manager, ["--version"]))) context.skip();
   // The manual is about Yarn 2 and later.
@@ -50,7 +51,7 @@ async function installAndRun(context: TestContext, manager: string, source: stri
   const env = { ...process.env, ...yarn, npm_config_prefer_offline: "true" };
   await promisify(execFile)(manager, manualArguments(manager, source), { cwd: app.folder, env });
   // The program takes a free port, which the added callback prints.
-  const program = firstExample().replace('"127.0.0.1")', `"127.0.0.1", ${PRINT_PORT})`);
+  const program = WEB_APPLICATION.replace('"127.0.0.1")', `"127.0.0.1", ${PRINT_PORT})`);
 
   const runtime = ["bun", "yarn"].includes(manager) ? manager : process.execPath;
   const args = [...(manager === "yarn" ? ["node"] : []), app.write("app.js", program)];
