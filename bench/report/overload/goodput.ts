@@ -18,7 +18,7 @@ export interface Overload {
 
 /**
  * Measures the capacity, and at once offers twice as much. A closed loop can underestimate the capacity. So a
- * higher goodput under the offer becomes the capacity, and twice that is offered. `scale` multiplies durations.
+ * higher goodput under the offer becomes the capacity, and twice that is offered. `scale` multiplies times.
  */
 export async function offerTwiceCapacity(
   callers: readonly Callers[],

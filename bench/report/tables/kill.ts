@@ -27,7 +27,7 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
   return killTable(await alternate(ROWS, { title: "kill", rounds }, (side) => kill(side, scale)));
 }
 
-/** Returns the table of these runs. A kill is not blamed for the calls of a side that was already overloaded. */
+/** Returns the table of these runs. A kill is not blamed for a round that was already overloaded. */
 export function killTable(runs: Readonly<Record<Row, Runs<FailoverResult>>>): Table {
   return {
     head: ["cache", "failed before the kill", "failed after it", "slowest call, ms", "disturbed for, ms"],

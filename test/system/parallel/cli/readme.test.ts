@@ -22,7 +22,7 @@ test("The README's commands print what it shows, through the kill of a node", as
     await Promise.allSettled([run("cluster stop")]);
     rmSync(cwd, { recursive: true });
   });
-  const session = examplesOf(readPage("README.md")).find(({ language }) => language === "shell-session")!;
+  const session = examplesOf(readPage("README.md")).find(({ language }) => language === "shellsession")!;
   const steps = session.text.split("$ npx ringhold ").slice(1);
 
   expect(steps.length).toBeGreaterThan(3);
