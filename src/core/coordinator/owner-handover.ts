@@ -111,7 +111,7 @@ export class OwnerHandover {
   }
 
   #forward({ request, replyTo, resume }: HeldRequest, owner: MemberId, now: Now): void {
-    // An owner that cannot serve although this replica is in sync has a fault, such as a wrong clock.
+    // An owner that cannot serve although this replica is in sync has a fault, such as a lost lease.
     const isInSync = this.#context.slots.isInSync(slotOfKey(request.key));
     const tell = (reply: ClientReply, at: Now): void => {
       const isRefused = reply.kind === "failed" && reply.code === "ERR_NO_QUORUM" && reply.elsewhere;

@@ -109,8 +109,9 @@ function derivedValue<C extends Content>(
   if (!inherits || isRecordKey(base.key) || !view.allSupport(DATA_VERSIONS))
     return withDataVersion(content, 0);
   const baseTags = tagsIn(base);
-  if (isRemoved || tags.every((tag) => baseTags.includes(tag))) return withDataVersion(content, inherited);
-  // Past invalidations of an added tag must not remove the value.
+  const isCovered = isRemoved || cutoffs.willCover({ slot, key }, inherited, now);
+  if (isCovered || tags.every((tag) => baseTags.includes(tag))) return withDataVersion(content, inherited);
+  // Past invalidations of an added tag must not remove a value that would otherwise stay.
   return withDataVersion(content, Math.max(inherited, pastCutoff(key, content, store) + 1));
 }
 

@@ -32,8 +32,8 @@ const PENDING_MS_MAX = 60_000;
 export const PENDING_MAX = 1_024;
 /** The cutoff of a removal that has ended without choosing one. Every entry is newer. */
 const NO_CUTOFF = 1;
-/** A clear of slots ends within a request's time of choosing its cutoff. */
-const CLEARING_MS_MAX = 2_000;
+/** A coordinator chooses a cutoff within this time, and also ends a clear of slots. */
+const REQUEST_MS_MAX = 2_000;
 
 type Scope = Pick<PendingCutoff, "prefixes" | "firstSlot" | "lastSlot">;
 
@@ -97,7 +97,7 @@ export class PendingCutoffs {
   /** A stamp by which the clear with this cutoff had happened, even if the cutoff is in the future. */
   stampOfClear(version: number): number {
     const latest = this.#latestClear;
-    return version > latest.version ? version : Math.min(version, stampOf(latest.wallMs + CLEARING_MS_MAX));
+    return version > latest.version ? version : Math.min(version, stampOf(latest.wallMs + REQUEST_MS_MAX));
   }
 
   /** Whether a pending cutoff may cover data of this version under the key. */
@@ -106,6 +106,19 @@ export class PendingCutoffs {
       (each) =>
         (each.version === VERSION_UNCHOSEN || each.version >= dataVersion) && includes(each, slot, key),
     );
+  }
+
+  /** Like {@link mayCover}, without the announcements that may never lead to a removal of the key. */
+  willCover(
+    { slot, key }: { readonly slot: Slot; readonly key: string },
+    dataVersion: number,
+    now: Now,
+  ): boolean {
+    return this.#pending.some((each) => {
+      const isRecent = each.untilMs - now.monoMs > PENDING_MS_MAX - REQUEST_MS_MAX;
+      const isAbove = each.version === VERSION_UNCHOSEN ? isRecent : each.version >= dataVersion;
+      return isAbove && !isAll(each) && includes(each, slot, key);
+    });
   }
 
   /** Whether a removal of all keys, pending or past, may cover data of this version. */

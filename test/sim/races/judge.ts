@@ -125,7 +125,13 @@ function hasReads(order: Order, states: readonly State[], race: Race, calls: rea
         calls[side]!.returnedStep <= returnedStep &&
         states[index]![0] !== states[index + 1]![0],
     );
-    return states.slice(required + 1).some(([entry]) => entry === seen);
+    // During an invalidation, a default read may miss a tagged value that a write is just replacing.
+    const isInvalidating = race.calls.some(
+      (name, side) => name === "invalidateTags" && calls[side]!.returnedStep > returnedStep,
+    );
+    const fits = ([entry]: State) =>
+      entry === seen || (isInvalidating && seen === "none" && entry.endsWith("tagged"));
+    return states.slice(required + 1).some(fits);
   });
 }
 

@@ -227,6 +227,15 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
     { clock: "future entry", calls: ["rename $key $other", "flush by clear()"], at: ["replica", "r1"] },
     "",
   ],
+  [
+    "A view's clear() removes a value to which a write adds a tag that was just invalidated",
+    {
+      calls: ["invalidateTags", "set keepTtl", "clear"],
+      at: ["replica", "r1", "replica"],
+      ...{ write: "all", replicas: 5, ahead: "none", clock: "future entry", seed: 10103, kind: "set" },
+    },
+    "A > r2, r2 > r5, r2 > r3, r2 > out, r2 > r1, r2 > r4",
+  ],
 ];
 
 test.each(SCRIPTS)("%s", async (_, given, script) => {
