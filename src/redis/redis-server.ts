@@ -150,6 +150,8 @@ export class RedisServerHandle {
   readonly #map: ClusterMap;
   readonly #connectionPorts: ConnectionPorts;
   readonly #counters = newCounters();
+  /** Ends the wait of the first commands for this node's ring. */
+  readonly #starting = new AbortController();
   #awake: Connection[] = [];
   #isTurnDue = false;
   /** Connections paused by backpressure, until the node has fewer operations in flight. */
@@ -231,6 +233,9 @@ export class RedisServerHandle {
         this.#held.delete(connection);
       },
     };
+    // Clients reconnect before a restarted node has a ring, and LOADING would fail all their queued commands.
+    if (view.ring === undefined)
+      this.#connectionPorts.stalls.awaitStart(sleep(timeoutMs, this.#starting.signal));
     const isTls = ports.secureContext() !== undefined;
     server.on(isTls ? "secureConnection" : "connection", (socket: Socket) => this.#accept(socket));
     options.gate.attach(server, !isTls && !options.credentials.isSecured);
@@ -285,6 +290,7 @@ export class RedisServerHandle {
   /** Handles a change of the cluster's members or of the assignment of hash slots to them. */
   clusterChanged(): void {
     const { view } = this.#ports;
+    if (view.ring !== undefined) this.#starting.abort();
     this.#tracker.watch.check();
     this.#connectionPorts.redirects?.review();
     // Announce this server's address again, in case an earlier announcement was lost. It costs a few bytes.
@@ -324,6 +330,7 @@ export class RedisServerHandle {
   /** Stops accepting connections, and closes each open connection after its in-flight requests. */
   drain(): void {
     this.#isDraining = true;
+    this.#starting.abort();
     this.#server.close();
     for (const connection of this.#connections.values()) connection.close();
   }

@@ -7,6 +7,7 @@ import { nextTurn } from "../../src/io/time/real-timers.ts";
 import { ClientPresence } from "../../src/redis/failover/client-presence.ts";
 import { GuardedKeyspace } from "../../src/redis/failover/guarded-keyspace.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
+import { deferred } from "../../src/server/async-helpers.ts";
 import { send } from "../support/redis-words.ts";
 import { SimulatedConnections } from "./world/redis-connections.ts";
 
@@ -164,6 +165,22 @@ test.each([
   await checked;
 
   expect(await port.finish(reply)).toMatch(expected);
+});
+
+test("A write waits for its node's ring, and then runs only if its client is still connected", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const view = Object.assign(port.keyspace.view, { ring: undefined });
+  const started = deferred<void>();
+  port.ports.stalls.awaitStart(started.promise);
+  const socket = new EventEmitter();
+  const replies = Promise.all([port.connect(socket).ask("incr n"), port.connect().ask("incr n")]);
+  await pass(port, 500);
+  socket.emit("end");
+
+  Object.assign(view, { ring: {} });
+  started.resolve();
+
+  expect(await port.finish(replies)).toEqual([expect.stringMatching(/^-TIMEOUT/), ":1\r\n"]);
 });
 
 test.each([

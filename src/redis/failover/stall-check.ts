@@ -98,6 +98,11 @@ export class StallCheck {
     if (this.#waiting === undefined) void this.#run();
   }
 
+  /** Makes commands wait for the node's start. That counts as a stall, because clients can give up. */
+  awaitStart(started: Promise<void>): void {
+    void this.#run(started.then(() => this.#latestStall++));
+  }
+
   noteInput(bytes: number): void {
     if (this.isRunning()) this.#unparsedBytes += bytes;
   }
@@ -117,7 +122,7 @@ export class StallCheck {
     }
   }
 
-  async #run(): Promise<void> {
+  async #run(stalled?: Promise<unknown>): Promise<void> {
     const waiting: (() => void)[] = [];
     this.#waiting = waiting;
     this.#unparsedBytes = 0;
@@ -125,6 +130,7 @@ export class StallCheck {
       this.#unparsedBytes += connection.unparsedBytes;
       connection.wake();
     }
+    await stalled;
     while (this.#needsRound && this.#roundsLeft-- > 0) await this.#readRound();
     this.#waiting = undefined;
     this.#acceptedStall = this.#latestStall;
