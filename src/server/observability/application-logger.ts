@@ -26,8 +26,7 @@ export function adaptLogger(logger: NodeLogger & KnownLogger): NodeLogger {
         Reflect.apply(logger[level], logger, textFirst ? [text, facts] : [facts, text]);
       try {
         if (isTextFirst !== undefined) call(isTextFirst);
-        // winston's methods declare no parameters, and most wrappers that swap them declare two.
-        else isTextFirst = findWinstonOrder(logger, call, { text, guess: logger[level].length < 2 });
+        else isTextFirst = findWinstonOrder(logger, call, text);
       } catch {
         // The logger itself failed, so the error cannot be reported.
       }

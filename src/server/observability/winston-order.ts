@@ -16,20 +16,19 @@ interface Attempt {
   readonly hasThrown: boolean;
 }
 
-/** Writes one line, and returns whether the text goes first. Without evidence, the guess stands. */
-export function findWinstonOrder(
-  logger: object,
-  log: Log,
-  { text, guess }: { text: string; guess: boolean },
-): boolean {
+/** Writes one line, and returns whether the text goes first. It does, unless only pino's order works. */
+export function findWinstonOrder(logger: object, log: Log, text: string): boolean {
   const hasText = ({ writes }: Attempt): boolean =>
-    writes.some(({ message }) => typeof message === "string" && message.includes(text));
-  const first = withHeldWrites(logger, () => log(guess));
+    writes.some(
+      ({ message }) =>
+        typeof message === "string" && message.includes(text) && !message.includes("[object Object]"),
+    );
+  const first = withHeldWrites(logger, () => log(true));
   const isWrong = (first.hasThrown || first.writes.length > 0) && !hasText(first);
-  const second = isWrong ? withHeldWrites(logger, () => log(!guess)) : undefined;
+  const second = isWrong ? withHeldWrites(logger, () => log(false)) : undefined;
   const kept = second !== undefined && hasText(second) ? second : first;
   for (const { release } of kept.writes) release();
-  return kept === first ? guess : !guess;
+  return kept === first;
 }
 
 /** A wrapper may write through a parent or a child, so `write` is shadowed in winston's class. */

@@ -19,6 +19,11 @@ const WRAPPERS = {
   "keeps the order": (info) => (a, b) => info(a, b),
   "formats the message": (info) => (a, b) => info(`${a}`, b),
   "needs a string first": (info) => (a, b) => info(a.trim(), b),
+  "rewrites the message": (info) => (a, b) => info(a[0].toLowerCase() + a.slice(1).replace(" ", "_"), b),
+  "appends the facts": (info) => (a, b) => info(a === "ready" ? a : `${a} ${JSON.stringify(b)}`, b),
+  "swaps, and appends the facts": (info) => (a, b) =>
+    info(b === "ready" ? b : `${b} ${JSON.stringify(a)}`, a),
+  "is asynchronous": (info) => async (a, b) => info((await a).trim(), b),
   "passes on further arguments":
     (info) =>
     (a, ...rest) =>
