@@ -6,7 +6,7 @@ import { readFile } from "node:fs/promises";
 import { clearTimeout, setTimeout } from "../time/real-timers.ts";
 
 /** A name server that takes longer counts as silent. */
-const PROMPT_MS = 500;
+const PROMPT_MS = 1_000;
 /** Longer than `PROMPT_MS`, so that a second name server cannot hide a silent first one. */
 const RESOLVER_OPTIONS = { timeout: 5_000, tries: 1 };
 
