@@ -16,6 +16,8 @@ import { clientCommand } from "./client-command.ts";
 
 /** An import prints at most this many invalid lines and this many warnings. It counts all invalid lines. */
 const REMARKS_MAX = 20;
+/** The status only serves a note about evictions, so a silent node must not delay the import for long. */
+const STATUS_MS_MAX = 1_000;
 
 type ImportOptions = ConnectionOptions & ImportPlan;
 
@@ -53,7 +55,8 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
 
 /** `undefined` if the status cannot be read, as by a user without the permission `admin`. */
 function viewIfAllowed(options: ConnectionOptions): Promise<ClusterView | undefined> {
-  return collectView(options.server.seeds, httpOptions(options)).catch(() => undefined);
+  const http = { ...httpOptions(options), timeoutMs: STATUS_MS_MAX };
+  return collectView(options.server.seeds, http).catch(() => undefined);
 }
 
 /** Each replica counts an eviction, so this is the nodes' sum divided by the number of copies. */
