@@ -3,7 +3,7 @@
 import { EventEmitter } from "node:events";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Prng } from "../../src/base/hashing/prng.ts";
-import { nextTurn } from "../../src/io/time/real-timers.ts";
+import { nextTurn, sleep } from "../../src/io/time/real-timers.ts";
 import { ClientPresence } from "../../src/redis/failover/client-presence.ts";
 import { GuardedKeyspace } from "../../src/redis/failover/guarded-keyspace.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
@@ -128,6 +128,18 @@ test("A connection stops reading ahead at 16 MiB after a stall", async () => {
   await checked;
 });
 
+test("The check after a stall ends after one round beside a client that sends 4 MB a second", async () => {
+  const { stalls } = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 }).ports;
+  stalls.noteStall(5_000);
+  stalls.noteInput(80_000);
+
+  // This timer is due just after that of the first round.
+  await sleep(20);
+  for (let turn = 0; turn < 4; turn++) await nextTurn();
+
+  expect(stalls.isRunning()).toBe(false);
+});
+
 test("A write that times out in a stall fails only the next 128 KiB of a bulk load that was read ahead", async () => {
   const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
   vi.spyOn(port.keyspace, "write").mockImplementationOnce((_key, _change, waiter) =>
@@ -154,7 +166,7 @@ test.each([
   for (let turn = 0; turn < 6; turn++) {
     if (isQueued) stalls.noteConnection();
     // Another client's backlog keeps the check running.
-    stalls.noteInput(64 * 1024);
+    stalls.noteInput(512 * 1024);
     await nextTurn();
   }
 

@@ -380,6 +380,15 @@ function portWithLimits(): SimulatedConnections {
   return port;
 }
 
+test("SETs of 20 kB under one hash tag are stored singly in the unordered mode", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: true, delay: () => 1 });
+  const sets = Array.from({ length: 10 }, (_, index) => ["set", `{app}:${index}`, "v".repeat(20_000)]);
+
+  await port.finish(send(port.connect(), ...sets));
+
+  expect(port.keyspace.rounds.writes).toBe(10);
+});
+
 test("A thousand SETs under one hash tag take under twenty rounds in the unordered mode, in the order sent", async () => {
   const chance = new Prng(1);
   const port = new SimulatedConnections(chance, { isUnordered: true, delay: () => chance.float() });

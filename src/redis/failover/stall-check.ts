@@ -12,8 +12,8 @@ import { nextTurn, sleep } from "../../io/time/real-timers.ts";
 const STALL_MS_MIN = 500;
 /** Many round trips of a local network: the rest of a backlog waits on the client's machine. */
 const ROUND_MS = 20;
-/** A backlog arrives at the network's speed, and brings more than this in a round. */
-const QUIET_BYTES_MAX = 32 * 1024;
+/** A backlog arrives at the network's speed: above this, 100 Mbit/s. Steady traffic is usually far below. */
+const QUIET_BYTES_MAX = 256 * 1024;
 /** After this many rounds, clients that keep sending or connecting count as present. */
 const CHECK_ROUNDS_MAX = 25;
 /** Backpressure applies again at this much unparsed input. It exceeds Linux's buffers for one connection. */

@@ -8,20 +8,27 @@ import { runHandler } from "../commands/transactions.ts";
 import { BATCH_MIN, isPlainWrite, type OrderedWrites } from "./ordered-writes.ts";
 import type { Runnable } from "./write-coalescing.ts";
 
+/** A batch also replicates the old values. With larger requests, that costs more than it saves in rounds. */
+const REQUEST_BYTES_MAX = 2 * 1024;
+
 /**
- * Returns the plain writes of distinct keys from `first` on, if there are enough for a batch.
+ * Returns the small plain writes of distinct keys from `first` on, if there are enough for a batch.
  *
  * @param followers The commands that wait behind `first` in its lane, in order.
  */
 export function findBatch(first: Runnable, followers: Iterable<Runnable>): readonly Runnable[] | undefined {
-  if (first.isGrouped || !isPlainWrite(first.call.spec, first.call.request)) return undefined;
+  if (first.isGrouped || !isSmallWrite(first.call)) return undefined;
   const byKey = new Map([[first.call.request.firstKeyText, first]]);
   for (const next of followers) {
-    const { spec, request } = next.call;
-    if (!isPlainWrite(spec, request) || byKey.has(request.firstKeyText)) break;
+    const { request } = next.call;
+    if (!isSmallWrite(next.call) || byKey.has(request.firstKeyText)) break;
     if (byKey.set(request.firstKeyText, next).size === TRANSACTION_KEYS_MAX) break;
   }
   return byKey.size < BATCH_MIN ? undefined : [...byKey.values()];
+}
+
+function isSmallWrite({ spec, request }: Call): boolean {
+  return isPlainWrite(spec, request) && request.bytes <= REQUEST_BYTES_MAX;
 }
 
 /** Queues the batch in `writes`. Its commands keep their places in the lane, where they only reply. */
