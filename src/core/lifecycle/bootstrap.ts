@@ -9,6 +9,7 @@ import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Prng } from "../../base/hashing/prng.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
+import { majorityOf } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import { BootstrapElection } from "../membership/bootstrap-election.ts";
@@ -76,6 +77,10 @@ export class Bootstrap {
   #reviewedMs = 0;
   /** Whether a live cluster has refused this node. Its later silence does not mean that it has ended. */
   #wasRefused = false;
+  /** The size of this node's latest ring. A node that stands by has none. */
+  #ringSize = 0;
+  /** How many nodes, this one included, must be looking for a cluster before this one founds it. */
+  #foundersMin = 1;
 
   constructor(parts: BootstrapParts, now: Now) {
     const { options, loaded } = parts;
@@ -129,6 +134,7 @@ export class Bootstrap {
     this.#foundedMs = now.monoMs;
     this.#id = id;
     this.#wasRefused = false;
+    this.#foundersMin = 1;
     this.#parts.loaded.belongTo(id);
     if (id === this.#former?.id) this.#parts.cluster.resumeJoin(this.#former.joinedRing);
     this.#emitBootstrapped(false);
@@ -143,6 +149,7 @@ export class Bootstrap {
     this.#reviewedMs = now.monoMs;
     if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
     const { cluster, options, outbox } = this.#parts;
+    this.#ringSize = cluster.ring?.members.length ?? this.#ringSize;
     if (this.#fellows.size > 0 && cluster.ring !== undefined) {
       // Nodes that start a cluster together are equally new.
       if (cluster.ringMemberIds().every((id) => this.#fellows.has(id))) this.#parts.probation.end();
@@ -198,16 +205,21 @@ export class Bootstrap {
     this.#wasRefused ||= results.some(({ isRefused }) => isRefused);
     const verdict = this.#formation.looked(results, now.monoMs, this.#mayIgnoreSilence(results, now));
     if (verdict === "look again") cluster.membership.hurryDiscovery(now);
-    if (verdict === "found") this.#found(results, now);
+    const met = new Set(results.flatMap((result) => result.met.map(({ id }) => id)));
+    if (verdict === "found" && met.size + 1 >= this.#foundersMin) this.#found(results, now);
   }
 
   /**
    * Looks for a cluster as after a start, without the entries, which the namesake may have changed. The node
    * keeps its generation, so it would stand by again rather than displace a later process.
+   *
+   * It founds a cluster only with as many nodes as a majority of its ring. The members may be restarting or
+   * cut off, and would discard their snapshots to join the empty cluster of one forgotten process.
    */
   #endStandby(results: readonly DiscoveryResult[], now: Now): void {
     const { cluster, options, store } = this.#parts;
     this.#noteFormer(this.#id, [], now);
+    this.#foundersMin = majorityOf(this.#ringSize);
     this.#abandon();
     for (let slot = 0; slot < SLOT_COUNT; slot++) store.drop(slot as Slot);
     const met = results.flatMap((result) => result.met.map(({ address }) => address));
@@ -265,6 +277,7 @@ export class Bootstrap {
     const { loaded } = this.#parts;
     if (loaded.formerMembers.length > 0) this.#restoreUntilMs = now.monoMs + FORMER_MS_MAX;
     this.#id = id;
+    this.#foundersMin = 1;
     loaded.belongTo(id);
     this.#foundedMs = now.monoMs;
     // A node that was alone when it wrote its snapshot has no replica whose warm-up would check the data.
