@@ -91,9 +91,9 @@ export class Snapshots {
       { writer: head.node, address: own ? formatAddress(own) : "" },
     );
     if (isCopy && head.members.length > 1)
-      this.#logger.info(
+      this.#logger[this.#options.seeds.length === 0 ? "warn" : "info"](
         { file },
-        "the snapshot was written elsewhere: only the option join leads to its cluster",
+        "the snapshot may be a copy: only the option join leads to its cluster",
       );
     const keeper = this.#keepPlace(isCopy ? { ...head, members: [] } : head);
     await this.#restored.load(snapshot).finally(() => keeper.stop());
