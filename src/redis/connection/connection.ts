@@ -38,6 +38,7 @@ import { maybeCoalesce } from "../order/write-coalescing.ts";
 import { isWrite } from "../protocol/command-table.ts";
 import { errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, PushReply, type Reply, ReplyWriter } from "../protocol/reply.ts";
+import type { Request } from "../protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "../protocol/request-parser.ts";
 import type { RequestMetrics } from "../server-dependencies.ts";
 import { endSocket } from "./graceful-close.ts";
@@ -116,6 +117,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #hasPush = false;
   /** The next parsed request, until the order admits it. */
   #next: Step | undefined;
+  /** A request that waits for the node's start. Nothing is parsed after it. */
+  #early: Request | undefined;
   #isAwake = false;
   #isPaused = false;
   /** Whether this connection is paused because the node has too many operations in flight (backpressure). */
@@ -300,8 +303,9 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 
   #process(): void {
-    if (this.#ports.stalls.isRunning()) {
-      this.#readOrPause(!this.#ports.stalls.isReadingAhead);
+    const { stalls } = this.#ports;
+    if (stalls.isRunning() && (!stalls.isStarting || this.#early !== undefined)) {
+      this.#readOrPause(!stalls.isReadingAhead);
       return;
     }
     this.#lookups.resume();
@@ -361,7 +365,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     }
     if (!this.#budget.allows()) return false;
     this.#parser.limits = this.session.access === undefined ? UNAUTHENTICATED_LIMITS : this.#ports.limits;
-    const request = this.#parser.next();
+    const request = this.#early ?? this.#parser.next();
     if (request === undefined) {
       this.#isEnding = this.#isInputOver;
       return false;
@@ -373,6 +377,9 @@ export class Connection implements SessionOutput, CallListener, Checked {
       this.#isEnding = true;
       return false;
     }
+    const isEarly = this.#ports.stalls.isStarting && request !== OVERSIZED && this.#intake.needsRing(request);
+    this.#early = isEarly ? request : undefined;
+    if (isEarly) return false;
     this.#ports.services.counters.commandsTotal++;
     this.#next = request === OVERSIZED ? this.#intake.refuseOversized() : this.#intake.take(request);
     this.#next.call.inputEnd = this.#receivedBytes - this.#parser.pendingBytes;

@@ -77,6 +77,12 @@ export class RequestIntake {
     );
   }
 
+  /** Whether the request would fail with LOADING on a node without a ring. */
+  needsRing(request: Request): boolean {
+    const spec = this.#ports.commandOf(request)?.spec;
+    return this.#session.access !== undefined && spec !== undefined && needsRing(spec);
+  }
+
   take(request: Request): Step {
     const command = this.#ports.commandOf(request);
     const spec = command?.spec ?? NO_SPEC;
@@ -161,8 +167,7 @@ export class RequestIntake {
         `ERR Can't execute '${spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
       );
     }
-    const isLoading = this.#ports.services.keyspace.view.ring === undefined;
-    if (isLoading && !spec.flags.includes("loading") && !FOR_LOADING.has(spec.container)) return LOADING;
+    if (this.#ports.services.keyspace.view.ring === undefined && needsRing(spec)) return LOADING;
     return this.#ports.redirects?.replyTo(spec, request);
   }
 
@@ -189,6 +194,10 @@ export class RequestIntake {
   #selectError(index: number): string | undefined {
     return selectError(index, this.#ports.services.isCluster);
   }
+}
+
+function needsRing({ flags, container }: CommandSpec): boolean {
+  return !flags.includes("loading") && !FOR_LOADING.has(container);
 }
 
 /** A dummy command specification, for requests that are rejected or queued by MULTI instead of being run. */

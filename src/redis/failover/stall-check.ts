@@ -53,6 +53,7 @@ export class StallCheck {
   #roundsLeft = 0;
   #unparsedBytes = 0;
   #needsRound = false;
+  #isStarting = false;
 
   constructor(ports: StallCheckPorts) {
     this.#ports = ports;
@@ -98,9 +99,19 @@ export class StallCheck {
     if (this.#waiting === undefined) void this.#run();
   }
 
+  /** Whether the check waits for the node's start. Commands that need no ring may run meanwhile. */
+  get isStarting(): boolean {
+    return this.#isStarting;
+  }
+
   /** Makes commands wait for the node's start. That counts as a stall, because clients can give up. */
   awaitStart(started: Promise<void>): void {
-    void this.#run(started.then(() => this.#latestStall++));
+    this.#isStarting = true;
+    const ended = started.then(() => {
+      this.#isStarting = false;
+      this.#latestStall++;
+    });
+    void this.#run(ended);
   }
 
   noteInput(bytes: number): void {
@@ -122,7 +133,7 @@ export class StallCheck {
     }
   }
 
-  async #run(stalled?: Promise<unknown>): Promise<void> {
+  async #run(stalled?: Promise<void>): Promise<void> {
     const waiting: (() => void)[] = [];
     this.#waiting = waiting;
     this.#unparsedBytes = 0;

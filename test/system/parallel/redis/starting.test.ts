@@ -16,9 +16,10 @@ async function dialWaitingNode(options: NodeOptions) {
   return { redis, startSeed: () => Promise.all([start({ listen: seed }), joining]) };
 }
 
-test("GET waits and is answered if its node finds the cluster in time", async () => {
+test("PING is answered at once, and GET once its node has found the cluster", async () => {
   const { redis, startSeed } = await dialWaitingNode(PATIENT_NODE);
 
+  expect(await redis.ask("ping")).toBe("+PONG\r\n");
   const reply = redis.ask("get k");
   await startSeed();
 
