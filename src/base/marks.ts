@@ -14,6 +14,7 @@ export type Mark =
   | "warm-up cancelled by a rejoin"
   | "late write under an early ballot"
   | "handover waits for a link"
+  | "isolation ends without a ring"
   | "unknown outcome given up";
 
 let listener: ((name: Mark) => void) | undefined;

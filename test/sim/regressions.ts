@@ -67,6 +67,11 @@ export const REGRESSIONS: Readonly<
     seed: 9400105,
     fault: "a replica passed over a new first replica to which it had no link yet, and an increment was lost",
   },
+  "isolation ends without a ring": {
+    scenario: "stopped-twin",
+    seed: 9900009,
+    fault: "a node that woke to find its name taken reported that it had discarded all slots",
+  },
   "unknown outcome given up": {
     scenario: "contended-kill",
     seed: 305,

@@ -7,6 +7,7 @@
 // - No such member is left in the ring. The node empties its slots.
 
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Heartbeats } from "../liveness/heartbeats.ts";
@@ -96,7 +97,9 @@ export class IsolationGuard {
     if (witnesses.length > 0 && !witnesses.some(hasAnswered)) return;
     this.#isolation = undefined;
     this.#neededMs = now.monoMs;
-    if (witnesses.length > 0) return;
+    // A node that has since given way to a namesake has no ring, and nothing to discard.
+    mark("isolation ends without a ring", cluster.ring === undefined);
+    if (witnesses.length > 0 || cluster.ring === undefined) return;
     outbox.discarding({ reason: "isolated", slots: SLOT_COUNT });
     const version = forgettingVersion(now.wallMs);
     for (const slot of slots.where((each) => slots.isCopySource(each))) forgetSlot(store, slot, version);
