@@ -112,9 +112,14 @@ export class StaleValueCheck {
     this.#suspects.set(source.slot, suspects.add(this.#parts.store.hashOf(entry.key)));
   }
 
-  /** Records that a newly received version is missing on the replicas that have already sent the slot. */
-  added(slot: Slot, entry: KeyVersion): void {
-    for (const source of this.#sources.get(slot) ?? []) this.lacks(source, entry);
+  /**
+   * Records that a newly received version is missing on the replicas that have already sent the slot. Returns
+   * false if the check is certain to discard it, because one of them may have evicted it and cannot be asked.
+   */
+  added(slot: Slot, entry: KeyVersion): boolean {
+    const sources = this.#sources.get(slot) ?? [];
+    for (const source of sources) this.lacks(source, entry);
+    return this.#parts.view.allSupport(PURGES) || sources.every(({ floor }) => entry.version > floor);
   }
 
   /** Checks a copied slot for stale values. `hasLogs`: whether the other replicas keep eviction logs. */

@@ -18,8 +18,8 @@ const PRESIZED_ENTRIES_MIN = 4;
 export interface SourceProgress {
   copiedFrom(slot: Slot): readonly PullQueue[];
   hasCopied(slot: Slot, member: MemberId): boolean;
-  /** Called for a version that the slot's earlier sources lack. */
-  added(slot: Slot, entry: Entry): void;
+  /** Called for a version that the slot's earlier sources lack. Returns whether this node may keep it. */
+  added(slot: Slot, entry: Entry): boolean;
 }
 
 interface PulledSlot {
@@ -91,8 +91,8 @@ export class PulledEntries {
         this.#hintUncopied(entry.key, slot, now);
       } else if (status === "stored" && earlier.length > 0 && store.strictDigest(slot).sum !== before) {
         // This version is new to this node, so the members that it already copied from lack it too. Send it
-        // to them by hinted handoff.
-        this.#progress.added(slot, entry);
+        // to them by hinted handoff, unless it will be discarded: they would copy it, hint it back, and so on.
+        if (!this.#progress.added(slot, entry)) continue;
         for (const other of earlier) this.hintSource(other, entry.key, slot, now);
       }
     }

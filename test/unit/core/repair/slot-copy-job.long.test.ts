@@ -4,6 +4,7 @@ import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import { allSlots, type MemberId, type Slot } from "../../../../src/base/ids.ts";
+import { PURGES } from "../../../../src/core/messages/capabilities.ts";
 import { PULL_ENTRIES_MAX } from "../../../../src/core/messages/limits.ts";
 import type { Pull } from "../../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
@@ -94,6 +95,21 @@ describe("SlotCopyJob", () => {
     expect(done).toEqual([[SLOT, 2]]);
     expect(copy.isDone).toBe(true);
     expect(store.peek(SLOT, "k")?.version).toBe(version(2));
+  });
+
+  test.each([
+    ["hints a value below an earlier source's floor when all nodes log evictions", true, [["b", "k"]]],
+    ["hints no value that it discards, beside a node without that log", false, []],
+  ])("pulled %s", (_, hasLogs, hints) => {
+    const { node, view, store, told, advance } = makeCopy(COMPARISON);
+    vi.spyOn(view, "allSupport").mockImplementation((capability) => hasLogs || capability !== PURGES);
+    node("b").store.raiseFloor(SLOT, version(2));
+    node("c").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+
+    advance(10);
+
+    expect(told).toEqual(hints);
+    expect(store.peek(SLOT, "k") !== undefined).toBe(hasLogs);
   });
 
   test("notifies the current or an earlier source if it holds an older version", () => {
