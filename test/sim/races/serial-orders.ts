@@ -45,10 +45,14 @@ export function splitsOf(name: string, side: number): Order[] {
 /** The ways in which a removal may also take a value that was written after its first turn. */
 export function repeatsOf(calls: readonly string[], side: number): Order[] {
   // With numbered databases in use, each request of a `clear()` empties the whole of database 0.
-  if (calls[side] === WHOLE_CLEAR && usesDatabases(calls)) return [[{ side }, { side }]];
+  const isRepeated = calls[side] === WHOLE_CLEAR && usesDatabases(calls);
   // A copy finds its target removed, and keeps the age of its source.
   const isCarried = REMOVAL.test(calls[side]!) && calls.some((name) => /copy|rename/.test(name));
-  return isCarried ? [[{ side, only: "other" }, { side }]] : [];
+  const firsts: Turn[] = [
+    ...(isRepeated ? [{ side }] : []),
+    ...(isCarried ? [{ side, only: "other" } as const] : []),
+  ];
+  return firsts.map((first) => [first, { side }]);
 }
 
 /** Yields every interleaving of one way of each call. */
