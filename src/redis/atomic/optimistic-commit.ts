@@ -46,6 +46,11 @@ export interface AtomicRun<T> {
    * this node and plain writes such as SET ignore it. Conflicts are therefore still possible.
    */
   readonly writes: readonly string[];
+  /**
+   * Whether a quorum must confirm the reads of a run that writes nothing. A default read of one key can see a
+   * write in flight that another then overtakes. @default false
+   */
+  readonly confirmsReads?: boolean;
   /** Runs the commands on `view`. Called again for each retry, so it must have no other side effects. */
   run(view: KeyView, context: Context): Promise<T>;
 }
@@ -136,8 +141,8 @@ export async function attempt<T>(
   }
   const isOnlyRead = writeSet.size === 0;
   const skipsValidation = isOnlyRead && round >= READ_ROUNDS_MAX;
-  const toValidate =
-    skipsValidation || (isOnlyRead && versions.size <= 1 && watched.size === 0) ? [] : others;
+  const isPlainRead = isOnlyRead && versions.size <= 1 && watched.size === 0 && atomic.confirmsReads !== true;
+  const toValidate = skipsValidation || isPlainRead ? [] : others;
   const onlyWatched = [...watched.keys()].filter((key) => !writeSet.has(key));
   const isMultiKey =
     writeSet.size > 0 &&

@@ -124,7 +124,8 @@ export function inTransaction(handler: Handler): Handler {
     const runOn = (view: Keyspace, frozen: Context) => runOne({ spec, request }, handler, view, frozen);
     if (keyspace.isPrivateView || !canWriteSeveral(context.services, writes.length))
       return runOn(keyspace, context);
-    const outcome = await runAtomically({ keyspace, context, watched: new Map(), writes, run: runOn });
+    const atomic = { keyspace, context, watched: new Map(), writes, confirmsReads: true, run: runOn };
+    const outcome = await runAtomically(atomic);
     if (outcome.kind === "done") return outcome.result;
     if (outcome.kind === "failed") return errorOf(outcome.failure, true);
     return new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
