@@ -91,7 +91,7 @@ export class PulledEntries {
         this.#hintUncopied(entry.key, slot, now);
       } else if (status === "stored" && earlier.length > 0 && store.strictDigest(slot).sum !== before) {
         // This version is new to this node, so the members that it already copied from lack it too. Send it
-        // to them by hinted handoff, unless it will be discarded: they would copy it, hint it back, and so on.
+        // to them by hinted handoff, unless it will be discarded: they would copy it and hint it back.
         if (!this.#progress.added(slot, entry)) continue;
         for (const other of earlier) this.hintSource(other, entry.key, slot, now);
       }
