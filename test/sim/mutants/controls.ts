@@ -114,15 +114,19 @@ function withoutEntries(input: Input): Input {
   return { ...input, message: { ...message, entries: [] } };
 }
 
-/** A broken Paxos acceptor that grants every prepare request, and does not remember its promises. */
+/** A broken Paxos acceptor that grants every ballot above its entry, and does not remember its promises. */
 class PromiseBreaker extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (input.kind !== "peer" || input.message.kind !== "promise") return super.step(input, now);
+    const ballot = input.message.version;
     const read = { ...input, message: { ...input.message, kind: "read" } } as const;
     return super.step(read, now).map((effect): Effect => {
       if (effect.kind !== "send" || effect.path !== "peer" || effect.message.kind !== "readReply")
         return effect;
-      const promised = { kind: "promised", refusedBy: 0, floor: 0, operations: [], others: [] } as const;
+      // Granting a lower ballot would trip the proposer's assertion before any checker saw a wrong result.
+      const held = effect.message.entry?.version ?? 0;
+      const refusedBy = ballot > held ? 0 : held;
+      const promised = { kind: "promised", refusedBy, floor: 0, operations: [], others: [] } as const;
       const marks = { isPlain: false, wasAboveHeld: false };
       return { ...effect, message: { ...effect.message, ...promised, ...marks } };
     });
