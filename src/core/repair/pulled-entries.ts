@@ -6,7 +6,7 @@ import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
-import { isKept } from "../store/entry.ts";
+import { compareVersions, isKept } from "../store/entry.ts";
 import type { MergeResult } from "../store/store.ts";
 import type { CopyParts, ResolvedCopyJob } from "./copy-job.ts";
 import type { PullQueue } from "./pull-queue.ts";
@@ -76,8 +76,10 @@ export class PulledEntries {
         continue;
       }
       // Do not store the entry while a Paxos round or an uncommitted transaction holds its key. The slot is
-      // compared again later.
-      const isBlocked = !promises.mayStore(slot, entry.key, entry) || transactions.blocks(held, entry, now);
+      // compared again later. An entry that would replace nothing does not wait, because a write to all
+      // replicas may itself be waiting for this copy.
+      const isLocked = !promises.mayStore(slot, entry.key, entry) || transactions.blocks(held, entry, now);
+      const isBlocked = isLocked && (held === undefined || compareVersions(entry, held) > 0);
       const status = isBlocked ? "retry" : this.#store(source, entry, pulled, now);
       // Copy the slot again later if the entry was blocked. Do the same if a lock or pinned entry did not fit
       // into memory, because an in-sync replica must hold all of those.

@@ -249,6 +249,15 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
     },
     "A > r2, r2 > r5, r2 > r3, r2 > out, r2 > r1, r2 > r4",
   ],
+  [
+    "A transaction to all replicas commits when a new replica gets its intent before the copy of the old value",
+    {
+      calls: ["transaction set", "set $key $value"],
+      ...{ at: ["replica", "replica"], kind: "text", start: "absent", write: "all", seed: 3 },
+      event: { kind: "leave", step: 22 },
+    },
+    "",
+  ],
 ];
 
 test.each(SCRIPTS)("%s", async (_, given, script) => {
