@@ -53,6 +53,8 @@ export class InvalidateTask implements Task {
   /** The members that have replied in the current phase (the version query or the invalidation). */
   readonly #answered = new Set<MemberId>();
   readonly #waiting = new Set<MemberId>();
+  /** Resends keep it, because a distant member's reply may arrive after each of them. */
+  #messageId = 0;
   #sentMs = 0;
   /** When the current phase began. */
   #askedMs = 0;
@@ -84,6 +86,7 @@ export class InvalidateTask implements Task {
 
   #beginPhase(now: Now): void {
     this.#answered.clear();
+    this.#messageId = this.#context.register(this);
     this.#askedMs = now.monoMs;
     this.#sendStep(now);
   }
@@ -103,7 +106,6 @@ export class InvalidateTask implements Task {
   /** Sends the version query, or later the invalidation, to each ring member that has not answered it. */
   #sendStep(now: Now): void {
     const { view, outbox, slots, store } = this.#context;
-    const id = this.#context.register(this);
     this.#sentMs = now.monoMs;
     this.#waiting.clear();
     // Until its slots are copied, a member that has just left may be alone in holding the newest version.
@@ -117,7 +119,7 @@ export class InvalidateTask implements Task {
       } else if (view.isUsable(member)) {
         this.#waiting.add(member);
         if (this.#announcement !== undefined) this.#context.cutoffs.send(this.#announcement, member, now);
-        outbox.peer(member, rulesMessage({ id, ...this.#rules }, member, view));
+        outbox.peer(member, rulesMessage({ id: this.#messageId, ...this.#rules }, member, view));
       }
     }
     this.#progress(now);
@@ -201,12 +203,13 @@ export class InvalidateTask implements Task {
   }
 
   /**
-   * Discards a restarted member's acknowledgement, because the member has lost the invalidation. If a
-   * majority has still acknowledged, the task can succeed without that member: the member receives the
-   * invalidation again when it copies data from other replicas.
+   * Discards a restarted member's acknowledgement, even one in flight, because the member has lost the
+   * invalidation. If a majority has still acknowledged, the task can succeed without that member: the member
+   * receives the invalidation again when it copies data from other replicas.
    */
   memberRestarted(member: MemberId): void {
     this.#answered.delete(member);
+    this.#messageId = this.#context.register(this);
   }
 
   ringChanged(now: Now): void {
