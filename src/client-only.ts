@@ -2,6 +2,6 @@
 // cannot remove the unused server code from `require("ringhold")` by itself.
 
 export { CacheError } from "./base/errors.ts";
-export { connect } from "./client/api/connect.ts";
-export { loaded } from "./client/load/options.ts";
+export { connect } from "./client/connect.ts";
+export { loaded } from "./client/features/loading/options.ts";
 export type * from "./index.ts";

@@ -4,9 +4,9 @@
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { mistypedVariables } from "./base/text/mistyped-variables.ts";
-import { Cache } from "./client/api/cache.ts";
-import { resolveClientOptions } from "./client/api/options.ts";
-import { ClientDriver } from "./client/client-driver.ts";
+import { Cache } from "./client/cache.ts";
+import { resolveClientOptions } from "./client/calls/options.ts";
+import { ClientDriver } from "./client/driver/client-driver.ts";
 import type { Backend } from "./hosting/backend.ts";
 import { type CreateCacheOptions, resolveSettings, type Settings, unitRemarks } from "./hosting/settings.ts";
 import { warn } from "./hosting/warn.ts";

@@ -2,9 +2,9 @@
 // client is an ordinary one with the node as its seed. It connects through a socket, so it fails over like
 // any other client when the node is down.
 
-import { Cache } from "./client/api/cache.ts";
-import type { CacheOptions } from "./client/api/options.ts";
-import { ClientDriver } from "./client/client-driver.ts";
+import { Cache } from "./client/cache.ts";
+import type { CacheOptions } from "./client/calls/options.ts";
+import { ClientDriver } from "./client/driver/client-driver.ts";
 import type { NodeStatus } from "./core/status.ts";
 import { ownClientOptions } from "./hosting/backend.ts";
 import { warn } from "./hosting/warn.ts";

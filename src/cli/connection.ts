@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { DEFAULT_PORT } from "../base/connection/address.ts";
 import type { ClusterUrl } from "../base/connection/cluster-url.ts";
 import { redactFileName } from "../base/text/redact.ts";
-import type { ClientDriver } from "../client/client-driver.ts";
+import type { ClientDriver } from "../client/driver/client-driver.ts";
 import type { Cache } from "../index.ts";
 import { readText } from "../io/os/text-file.ts";
 import { isPem, pemText } from "../io/security/pem.ts";
@@ -107,8 +107,8 @@ export async function withCache(
 ): Promise<void> {
   const { user, secret } = readLogin(options);
   const tls = readTls(options) ?? options.server.isTls;
-  const client = await import("../client/api/cache.ts");
-  const { connectDriver } = await import("../client/api/connect.ts");
+  const client = await import("../client/cache.ts");
+  const { connectDriver } = await import("../client/connect.ts");
   const { server, timeout, cluster } = options;
   const driver = await connectDriver({ seeds: server.seeds }, { timeout, cluster, user, secret, tls });
   const cache = new client.Cache(driver);

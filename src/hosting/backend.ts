@@ -4,8 +4,8 @@ import {
   type CacheOptions,
   type ResolvedClientOptions,
   resolveClientOptions,
-} from "../client/api/options.ts";
-import type { Dial } from "../client/connections/connections.ts";
+} from "../client/calls/options.ts";
+import type { Dial } from "../client/driver/connections.ts";
 import type { RunningServer } from "../server/node.ts";
 import type { NodeOptions } from "../server/options.ts";
 

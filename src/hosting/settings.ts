@@ -3,7 +3,7 @@
 
 import { CacheError, invalidOption } from "../base/errors.ts";
 import { parseDurationSetting } from "../base/text/units.ts";
-import type { CacheOptions } from "../client/api/options.ts";
+import type { CacheOptions } from "../client/calls/options.ts";
 import type { TlsOptions } from "../io/links/link.ts";
 import type { NodeOptions } from "../server/options.ts";
 import { NO_SECRET, readTextFile, secretLines, secretsInVariable } from "../server/security/secret.ts";

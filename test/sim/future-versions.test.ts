@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Cache } from "../../src/client/api/cache.ts";
+import type { Cache } from "../../src/client/cache.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { postdate, RaceCluster } from "./races/cluster.ts";
 

@@ -1,6 +1,6 @@
 // A mutant of the client, for the availability tests of the simulator and of real processes.
 
-import { Router } from "../../src/client/requests/router.ts";
+import { Router } from "../../src/client/core/requests/router.ts";
 
 /** Makes every client ask only a key's first replica. Returns a function that restores failover. */
 export function disableFailover(): () => void {

@@ -337,7 +337,7 @@ function isPure(path: string, files: readonly File[]): boolean {
   if (/^src\/(?:base|core|wire|hosting\/machine)\//.test(path)) return true;
   if (!path.startsWith("src/client/")) return false;
   const reached = new Set<string>();
-  const waiting = files.filter((file) => file.path.startsWith("src/client/client-core"));
+  const waiting = files.filter((file) => file.path.startsWith("src/client/core/client-core"));
   for (let file = waiting.pop(); file !== undefined; file = waiting.pop()) {
     if (reached.has(file.path)) continue;
     reached.add(file.path);

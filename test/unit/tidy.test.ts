@@ -182,7 +182,7 @@ describe("The purity rule", () => {
       "src/core/a.ts",
       "src/core/ring/a.ts",
       "src/wire/a.ts",
-      "src/client/client-core.ts",
+      "src/client/core/client-core.ts",
     ]) {
       expect(violationsIn(path, body).join()).toContain("pure code");
     }
@@ -190,7 +190,7 @@ describe("The purity rule", () => {
 
   test("finds it in what the client's core imports, however far, and not in the client's shell", () => {
     const core = new Map([
-      ["src/client/client-core.ts", '// Core.\nimport { a } from "./a.ts";\n'],
+      ["src/client/core/client-core.ts", '// Core.\nimport { a } from "./a.ts";\n'],
       ["src/client/a.ts", '// A.\nimport type { B } from "./b.ts";\n'],
     ]);
 

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import { countOf } from "../../base/text/text-table.ts";
-import type { ClientDriver } from "../../client/client-driver.ts";
+import type { ClientDriver } from "../../client/driver/client-driver.ts";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { inOrder } from "../import-export/concurrent-map.ts";

@@ -1,7 +1,7 @@
 // Detects entries that hold the state of a distributed lock. Exports and imports skip them: the holder renews
 // its lock only in the old cluster, so a copy would block the lock in the new cluster.
 
-import { isLockState } from "../../client/locks/lock-state.ts";
+import { isLockState } from "../../client/features/locks/lock-state.ts";
 import type { LineEntry } from "./jsonl-format.ts";
 
 /**

@@ -11,9 +11,9 @@ import {
   headOfKey,
   isShortenedKey,
 } from "../../base/keys/redis-key-encoding.ts";
-import { listablePrefixes } from "../../client/api/acl-checks.ts";
-import { scanKeys } from "../../client/bulk/scatter-gather.ts";
-import type { CallLimits, ClientDriver } from "../../client/client-driver.ts";
+import { listablePrefixes } from "../../client/calls/acl-checks.ts";
+import type { CallLimits, ClientDriver } from "../../client/driver/client-driver.ts";
+import { scanKeys } from "../../client/features/bulk/scatter-gather.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { bareValue } from "../../core/shared/entry-metadata.ts";
 import { IN_USE_VERSION } from "../../core/store/invalidation-table.ts";

@@ -1,5 +1,5 @@
 // Request batching: consecutive reads by synchronous code are sent as one batch, and increments of one key
-// are merged (api/increment-coalescer.ts). Pending reads and increments are sent before any other call
+// are merged (increment-coalescer.ts). Pending reads and increments are sent before any other call
 // starts, which preserves the order of calls.
 //
 // Requests leave the process at the end of the event loop's turn. So a read whose turn has used up much of
@@ -8,13 +8,13 @@
 import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { queueMicrotask, setImmediate } from "../../io/time/real-timers.ts";
-import { IncrementCoalescer, type IncrementRequest, type StartCall } from "../api/increment-coalescer.ts";
-import type { ClientCore } from "../client-core.ts";
-import { GROUP_READS_MAX } from "../requests/read-group.ts";
-import type { ClientInput, GetOptions } from "../state-machine-types.ts";
-import type { Waiter } from "../waiters.ts";
+import type { ClientCore } from "../core/client-core.ts";
+import type { ClientInput, GetOptions } from "../core/contract/state-machine-types.ts";
+import { GROUP_READS_MAX } from "../core/requests/read-group.ts";
 import type { CoreRunner } from "./core-runner.ts";
+import { IncrementCoalescer, type IncrementRequest, type StartCall } from "./increment-coalescer.ts";
 import type { PendingCalls } from "./pending-calls.ts";
+import type { Waiter } from "./waiters.ts";
 
 /** Shorter turns extend no timeout, because extending costs an overloaded client processor time. */
 const BLOCKED_SHARE = 1 / 4;

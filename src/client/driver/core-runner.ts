@@ -13,10 +13,10 @@ import type { ClientReply } from "../../core/messages/replies.ts";
 import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/time/clock.ts";
 import type { TickScheduler } from "../../io/time/tick-scheduler.ts";
-import type { ClientCore } from "../client-core.ts";
-import type { Connections } from "../connections/connections.ts";
-import type { StartGate } from "../events/start-gate.ts";
-import type { ClientEffect, ClientInput } from "../state-machine-types.ts";
+import type { ClientCore } from "../core/client-core.ts";
+import type { ClientEffect, ClientInput } from "../core/contract/state-machine-types.ts";
+import type { StartGate } from "../features/events/start-gate.ts";
+import type { Connections } from "./connections.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 

@@ -5,10 +5,10 @@ import { adviceForProgram, START_ADVICE } from "../../base/connection/connection
 import { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
-import type { ResolvedClientOptions } from "../api/options.ts";
-import type { ClientCore } from "../client-core.ts";
-import { NO_ANSWER_YET } from "../connections/connection-pool.ts";
-import { describeFailures } from "../requests/call.ts";
+import type { ResolvedClientOptions } from "../calls/options.ts";
+import type { ClientCore } from "../core/client-core.ts";
+import { NO_ANSWER_YET } from "../core/links/connection-pool.ts";
+import { describeFailures } from "../core/requests/call.ts";
 import { amended } from "./call-errors.ts";
 
 export interface FirstConnectionPorts {

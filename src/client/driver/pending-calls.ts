@@ -5,9 +5,9 @@ import { CacheError } from "../../base/errors.ts";
 import { NumberMap } from "../../base/structures/number-map.ts";
 import { setImmediate } from "../../io/time/real-timers.ts";
 import type { TickScheduler } from "../../io/time/tick-scheduler.ts";
-import type { CallResult, Waiter } from "../waiters.ts";
 import { amended, withRetryAfter } from "./call-errors.ts";
 import type { FirstConnection } from "./first-connection.ts";
+import type { CallResult, Waiter } from "./waiters.ts";
 
 export class PendingCalls {
   readonly #scheduler: TickScheduler;

@@ -1,4 +1,4 @@
-// Change log for near-cache invalidation (`client/near`). Each client polls for the changes since its
+// Change log for near-cache invalidation (`client/features/near`). Each client polls for the changes since its
 // previous poll. So nodes keep no per-client state, the cost of a write does not depend on the number of
 // clients, and a slow client does not delay the others.
 //

@@ -2,7 +2,7 @@
 // process, so that its keys survive a restart of the application.
 
 import { CacheError } from "../../base/errors.ts";
-import { type CacheOptions, resolveClientOptions } from "../../client/api/options.ts";
+import { type CacheOptions, resolveClientOptions } from "../../client/calls/options.ts";
 import { dialLink } from "../../io/links/link-dial.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "../backend.ts";

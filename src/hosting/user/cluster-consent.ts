@@ -3,8 +3,8 @@
 
 import { formatAddress, isIpAddress, parseAddress } from "../../base/connection/address.ts";
 import { CacheError } from "../../base/errors.ts";
-import { Cache } from "../../client/api/cache.ts";
-import { ClientDriver } from "../../client/client-driver.ts";
+import { Cache } from "../../client/cache.ts";
+import { ClientDriver } from "../../client/driver/client-driver.ts";
 import { loadHashes } from "../../io/hashes.ts";
 import { type LocalIdentity, NO_HANDLERS } from "../../io/links/link.ts";
 import { dialLink } from "../../io/links/link-dial.ts";

@@ -8,7 +8,7 @@
 // A machine that was suspended while its grant was in flight may receive it after later holders. Its token is
 // lower than theirs, and the storage rejects it.
 
-import { LockMachine, type LockRequest } from "../../../src/client/locks/lock-machine.ts";
+import { LockMachine, type LockRequest } from "../../../src/client/features/locks/lock-machine.ts";
 import type { Now } from "../../../src/core/state-machine.ts";
 import { Violation } from "../checkers/violation.ts";
 import type { Settled } from "../world/client-adapter.ts";
@@ -216,7 +216,7 @@ export class Lockers extends Callers {
 
 function answerIn(request: LockRequest, result: Settled) {
   if (result.ok && result.lock !== undefined) return result.lock;
-  // As in client/locks/lock-requests.ts: a node of an earlier release keeps no wait queue.
+  // As in client/features/locks/lock-requests.ts: a node of an earlier release keeps no wait queue.
   if (request.kind === "queue" && !result.ok && result.code === "ERR_UNSUPPORTED")
     return { kind: "queued", status: "none" } as const;
   return { kind: "failed", error: result, isPassing: true } as const;

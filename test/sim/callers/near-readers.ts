@@ -1,14 +1,17 @@
-// Callers with a near cache (`client/near`). One client writes rising numbers, and two others read them
+// Callers with a near cache (`client/features/near`). One client writes rising numbers, and two others read them
 // through their near caches. Invariants, checked on virtual time: a near cache hit is within the staleness
 // bound, and is never older than a value that the same client has already read.
 
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import { ClientCore } from "../../../src/client/client-core.ts";
-import { InvalidationPoller } from "../../../src/client/near/invalidation-poller.ts";
-import { NearCache } from "../../../src/client/near/near-cache.ts";
-import type { CallRequest, ClientInput as CoreInput } from "../../../src/client/state-machine-types.ts";
-import type { CallResult, Waiter } from "../../../src/client/waiters.ts";
+import { ClientCore } from "../../../src/client/core/client-core.ts";
+import type {
+  CallRequest,
+  ClientInput as CoreInput,
+} from "../../../src/client/core/contract/state-machine-types.ts";
+import type { CallResult, Waiter } from "../../../src/client/driver/waiters.ts";
+import { InvalidationPoller } from "../../../src/client/features/near/invalidation-poller.ts";
+import { NearCache } from "../../../src/client/features/near/near-cache.ts";
 import { bareValue } from "../../../src/core/shared/entry-metadata.ts";
 import type { Now } from "../../../src/core/state-machine.ts";
 import type { Recorded } from "../checkers/history.ts";

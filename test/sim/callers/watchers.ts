@@ -6,8 +6,8 @@
 //    eviction.
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import { ClientCore } from "../../../src/client/client-core.ts";
-import type { ClientInput as CoreInput } from "../../../src/client/state-machine-types.ts";
+import { ClientCore } from "../../../src/client/core/client-core.ts";
+import type { ClientInput as CoreInput } from "../../../src/client/core/contract/state-machine-types.ts";
 import {
   ClusterSubscription,
   FOLLOWER_TICK_MS,

@@ -2,7 +2,7 @@
 // use the real constants, because the scaled-down windows would limit the load.
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { NodeLink } from "../../../src/client/connections/node-link.ts";
+import { NodeLink } from "../../../src/client/core/links/node-link.ts";
 import { ReadConfirmations } from "../../../src/core/read/read-confirmations.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { callAll } from "../callers/load.ts";

@@ -2,7 +2,7 @@
 // the real core, so the code under test needs no hooks.
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import { ClientCore } from "../../../src/client/client-core.ts";
+import { ClientCore } from "../../../src/client/core/client-core.ts";
 import { EXACT } from "../../../src/core/messages/capabilities.ts";
 import type { FollowReply } from "../../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../../src/core/messages/requests.ts";

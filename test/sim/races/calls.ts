@@ -1,7 +1,7 @@
 // The calls of `test/support/entry-model` as contestants of a race, and the entries that they find.
 
 import { Prng } from "../../../src/base/hashing/prng.ts";
-import type { Cache } from "../../../src/client/api/cache.ts";
+import type { Cache } from "../../../src/client/cache.ts";
 import type { Kind, Options, Value } from "../../support/entry-model/model.ts";
 import type { Operands } from "../../support/entry-model/operands.ts";
 import { FLUSHES, REDIS_COMMANDS, wordsOf } from "../../support/entry-model/redis-commands.ts";

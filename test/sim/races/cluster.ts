@@ -4,7 +4,7 @@
 
 import { type Hashes, slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
-import type { Cache } from "../../../src/client/api/cache.ts";
+import type { Cache } from "../../../src/client/cache.ts";
 import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import { NO_CLIENT } from "../../../src/core/messages/special-values.ts";
 import type { WriteMode } from "../../../src/core/messages/values.ts";

@@ -1,6 +1,6 @@
 // One run of a race: callers make two or three calls, and read the key whenever one has returned.
 
-import type { Cache } from "../../../src/client/api/cache.ts";
+import type { Cache } from "../../../src/client/cache.ts";
 import { type Kind, Model, type Value } from "../../support/entry-model/model.ts";
 import { modelValueOf, textOf } from "../../support/entry-model/values.ts";
 import { Violation } from "../checkers/violation.ts";

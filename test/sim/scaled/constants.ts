@@ -33,15 +33,15 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/eviction/stale-value-check.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
 
   // Small client limits, so that calls often have to queue.
-  "src/client/flow-control/congestion-window.ts": { START: 2, BATCHING_SIZE: 1, SIZE_MIN: 1 },
-  "src/client/bulk/bulk-operations.ts": { CLEARED_TOGETHER: 64 },
-  "src/client/requests/read-group.ts": { GROUP_READS_MAX: 3 },
-  "src/client/requests/fast-path-writes.ts": {
+  "src/client/core/flow-control/congestion-window.ts": { START: 2, BATCHING_SIZE: 1, SIZE_MIN: 1 },
+  "src/client/features/bulk/bulk-operations.ts": { CLEARED_TOGETHER: 64 },
+  "src/client/core/requests/read-group.ts": { GROUP_READS_MAX: 3 },
+  "src/client/core/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,
     CONFIRM_LACKING_MAX: 2,
   },
   // Short pauses, so that sets keep meeting other writes on the fast path.
-  "src/client/flow-control/fast-path-gate.ts": { SETS_PER_FALLBACK: 2, PAUSE_MS_MIN: 50, PAUSE_MS_MAX: 200 },
+  "src/client/core/requests/fast-path-gate.ts": { SETS_PER_FALLBACK: 2, PAUSE_MS_MIN: 50, PAUSE_MS_MAX: 200 },
 };
 
 /** The modules that the build replaces whole, by those of `test/sim/virtual`. */

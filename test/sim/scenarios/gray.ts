@@ -1,7 +1,7 @@
 // Gray failure: one node answers heartbeats but serves requests badly. It is never declared dead, so clients
 // must route around it. The scenario measures the effect on callers.
 
-import { CongestionWindow } from "../../../src/client/flow-control/congestion-window.ts";
+import { CongestionWindow } from "../../../src/client/core/flow-control/congestion-window.ts";
 import { finish } from "../checkers/judge.ts";
 import { Violation } from "../checkers/violation.ts";
 import type { Scenario } from "../runner/run-seed.ts";

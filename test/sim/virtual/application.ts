@@ -1,9 +1,9 @@
 // A simulated application process: the whole SDK, from `Cache` down, over the simulator's connections.
 
 import { CacheError } from "../../../src/base/errors.ts";
-import { Cache } from "../../../src/client/api/cache.ts";
-import { resolveClientOptions } from "../../../src/client/api/options.ts";
-import { ClientDriver } from "../../../src/client/client-driver.ts";
+import { Cache } from "../../../src/client/cache.ts";
+import { resolveClientOptions } from "../../../src/client/calls/options.ts";
+import { ClientDriver } from "../../../src/client/driver/client-driver.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { type DialOptions, type Link, type LinkHandlers, OPEN_ACCESS } from "../../../src/io/links/link.ts";
 import { CAPABILITIES } from "../../../src/wire/handshake.ts";

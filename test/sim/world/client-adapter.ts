@@ -3,7 +3,7 @@
 // API.
 
 import type { ErrorCode } from "../../../src/base/errors.ts";
-import type { LockAnswer, LockRequest } from "../../../src/client/locks/lock-machine.ts";
+import type { LockAnswer, LockRequest } from "../../../src/client/features/locks/lock-machine.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import type { Change, ReadMode, WriteMode } from "../../../src/core/messages/values.ts";

@@ -1,8 +1,8 @@
 // The settings of a simulated cluster that users choose, and what each combination promises. The numbers are
 // written out, never derived from `src`, and a test compares them with the table in docs/guarantees.md.
 
-import { ClientCore } from "../../../src/client/client-core.ts";
-import type { CallRequest } from "../../../src/client/state-machine-types.ts";
+import { ClientCore } from "../../../src/client/core/client-core.ts";
+import type { CallRequest } from "../../../src/client/core/contract/state-machine-types.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../../src/core/messages/values.ts";
 import { RECOVER_MODES, type RecoverMode } from "../../../src/core/options.ts";
 import { SETTING } from "../checkers/violation.ts";

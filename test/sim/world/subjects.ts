@@ -4,12 +4,12 @@ import { assert } from "../../../src/base/assert.ts";
 import { CacheError } from "../../../src/base/errors.ts";
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { allSlots } from "../../../src/base/ids.ts";
-import { addressOf, clientRouting } from "../../../src/client/bulk/scan-routing.ts";
-import { ClientCore } from "../../../src/client/client-core.ts";
-import { answerIn, lockRequest } from "../../../src/client/locks/lock-requests.ts";
-import type { DistanceOf } from "../../../src/client/requests/router.ts";
-import type { ClientTiming } from "../../../src/client/requests/timeouts-and-limits.ts";
-import type { CallReply, CallRequest } from "../../../src/client/state-machine-types.ts";
+import { ClientCore } from "../../../src/client/core/client-core.ts";
+import type { CallReply, CallRequest } from "../../../src/client/core/contract/state-machine-types.ts";
+import type { ClientTiming } from "../../../src/client/core/contract/timeouts-and-limits.ts";
+import type { DistanceOf } from "../../../src/client/core/requests/router.ts";
+import { addressOf, clientRouting } from "../../../src/client/features/bulk/scan-routing.ts";
+import { answerIn, lockRequest } from "../../../src/client/features/locks/lock-requests.ts";
 import { collectionKindOf } from "../../../src/core/collections/collection-format.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { NodeCore } from "../../../src/core/node-core.ts";
@@ -35,7 +35,7 @@ import type { ClientFactory, ClientSpec } from "./world.ts";
 
 /** The first call ID for the sub-requests of a scan or count. It is above all IDs that callers use. */
 const PART_CALLS_FROM = 1e9;
-/** The pause before a scan retries. It matches `client/bulk/scatter-gather.ts`. */
+/** The pause before a scan retries. It matches `client/features/bulk/scatter-gather.ts`. */
 const ROUND_PAUSE_MS = 20;
 const PAGE_KEYS = 5;
 /** Every n-th get enters the client core individually, as abortable gets do. The others are batched. */
@@ -70,7 +70,7 @@ export const createClientWith =
     );
   };
 
-/** Creates a client that sends its sets directly to all replicas (`client/requests/fast-path-writes.ts`). */
+/** Creates a client that sends its sets directly to all replicas (`client/core/requests/fast-path-writes.ts`). */
 export const createDirectClient = createClientWith({});
 const createFormerClient = createClientWith({ directBytesMax: 0 });
 /** Creates the default client. One in four sends all sets through a coordinator, as older clients do. */

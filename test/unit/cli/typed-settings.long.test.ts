@@ -4,7 +4,7 @@ import { inspect } from "node:util";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseClusterUrl } from "../../../src/base/connection/cluster-url.ts";
-import { resolveClientOptions } from "../../../src/client/api/options.ts";
+import { resolveClientOptions } from "../../../src/client/calls/options.ts";
 import { resolveSettings, unitRemarks } from "../../../src/hosting/settings.ts";
 import { resolveNodeOptions } from "../../../src/server/options.ts";
 import { secretsInVariable } from "../../../src/server/security/secret.ts";

@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Cache } from "../../../src/client/api/cache.ts";
+import { Cache } from "../../../src/client/cache.ts";
 import * as library from "../../../src/index.ts";
 import { ROOT } from "../../support/ensure-built.ts";
 import { readPage } from "../../support/pages.ts";

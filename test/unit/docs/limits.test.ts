@@ -4,8 +4,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { RETRIES } from "../../../src/client/flow-control/retry-budget.ts";
-import { CLIENT_TIMING } from "../../../src/client/requests/timeouts-and-limits.ts";
+import { CLIENT_TIMING } from "../../../src/client/core/contract/timeouts-and-limits.ts";
+import { RETRIES } from "../../../src/client/core/flow-control/retry-budget.ts";
 import { clientLanes } from "../../../src/core/cluster/version-lanes.ts";
 import { REPLICATION_DEFAULTS } from "../../../src/core/options.ts";
 import { ADMITTED_SHARES } from "../../../src/core/store/unevictable-budget.ts";
@@ -56,7 +56,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   ],
   "unread items of one stream, in the client and on each node": [
     "core/feeds FEED_BYTES_MAX",
-    "client/events BUFFERED_BYTES_MAX",
+    "client/features/events BUFFERED_BYTES_MAX",
   ],
   "unread items of all streams on a node": ["core/feeds ALL_FEEDS_BYTES_MAX"],
   "size of a message from `publish`": [],

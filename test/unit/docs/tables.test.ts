@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
 import { type CacheError, ERROR_CODES } from "../../../src/base/errors.ts";
 import { buildProgram } from "../../../src/cli/program.ts";
-import { resolveClientOptions } from "../../../src/client/api/options.ts";
+import { resolveClientOptions } from "../../../src/client/calls/options.ts";
 import { MEMBERSHIP_DEFAULTS, REPLICATION_DEFAULTS } from "../../../src/core/options.ts";
 import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../../src/server/options.ts";

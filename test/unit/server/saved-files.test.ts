@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { resolveClientOptions } from "../../../src/client/api/options.ts";
+import { resolveClientOptions } from "../../../src/client/calls/options.ts";
 import { readSecretFile } from "../../../src/server/security/secret.ts";
 import { checkTls, readTlsFiles } from "../../../src/server/security/tls.ts";
 import { readUsersFile, userEntry } from "../../../src/server/security/users.ts";

@@ -7,7 +7,7 @@ import { networkInterfaces } from "node:os";
 import { expect, onTestFinished, test } from "vitest";
 import { parseAddress } from "../../../../src/base/connection/address.ts";
 import { shortenName } from "../../../../src/base/text/shorten-name.ts";
-import { resolveClientOptions } from "../../../../src/client/api/options.ts";
+import { resolveClientOptions } from "../../../../src/client/calls/options.ts";
 import { connect, startNode } from "../../../../src/index.ts";
 import { ringhold } from "../../../support/run-command.ts";
 

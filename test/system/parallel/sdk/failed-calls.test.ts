@@ -1,7 +1,7 @@
 // The error of a failed call names the operation and the key in `details`, and its caller in the stack.
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { described } from "../../../../src/client/api/failed-calls.ts";
+import { described } from "../../../../src/client/calls/failed-calls.ts";
 import { type Cache, CacheError, connect, type EmbeddedNode } from "../../../../src/index.ts";
 import { closedAddress } from "../../../support/closed-address.ts";
 import { start, stopNodes } from "../../../support/redis-nodes.ts";

@@ -1,9 +1,9 @@
 // Tests read-through loading and invalidation by tag, on real nodes in this process.
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Cache } from "../../../../src/client/api/cache.ts";
-import { resolveClientOptions } from "../../../../src/client/api/options.ts";
-import { ClientDriver } from "../../../../src/client/client-driver.ts";
+import { Cache } from "../../../../src/client/cache.ts";
+import { resolveClientOptions } from "../../../../src/client/calls/options.ts";
+import { ClientDriver } from "../../../../src/client/driver/client-driver.ts";
 import { connect, type EmbeddedNode, loaded, startNode } from "../../../../src/index.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { waitFor } from "../../../../src/local/wait.ts";

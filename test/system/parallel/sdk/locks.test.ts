@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { LockState } from "../../../../src/client/locks/lock-state.ts";
+import type { LockState } from "../../../../src/client/features/locks/lock-state.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../../../src/index.ts";
 import { waitFor } from "../../../../src/local/wait.ts";
 import { ROOT } from "../../../support/ensure-built.ts";

@@ -2,9 +2,9 @@
 
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import type { MemberId } from "../../../../src/base/ids.ts";
-import { Cache } from "../../../../src/client/api/cache.ts";
-import { resolveClientOptions } from "../../../../src/client/api/options.ts";
-import { ClientDriver } from "../../../../src/client/client-driver.ts";
+import { Cache } from "../../../../src/client/cache.ts";
+import { resolveClientOptions } from "../../../../src/client/calls/options.ts";
+import { ClientDriver } from "../../../../src/client/driver/client-driver.ts";
 import type { EmbeddedNode } from "../../../../src/index.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { dialLink } from "../../../../src/io/links/link-dial.ts";

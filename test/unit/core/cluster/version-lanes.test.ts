@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Slot } from "../../../../src/base/ids.ts";
-import { FastPathVersions } from "../../../../src/client/requests/fast-path-versions.ts";
+import { FastPathVersions } from "../../../../src/client/core/requests/fast-path-versions.ts";
 import type { ClusterView } from "../../../../src/core/cluster/cluster-view.ts";
 import { HybridClock, stampOf, wallMsOf } from "../../../../src/core/cluster/hybrid-clock.ts";
 import { clientLanes, drawVersion, NO_LANE } from "../../../../src/core/cluster/version-lanes.ts";

@@ -5,7 +5,7 @@ import type { Outbox } from "../../../../src/core/cluster/outbox.ts";
 import { PubSubChannels } from "../../../../src/core/feeds/pub-sub-channels.ts";
 import { SubscriberQueues } from "../../../../src/core/feeds/subscriber-queues.ts";
 import type { ChannelMessage, Relay } from "../../../../src/core/messages/subscriptions.ts";
-import { Harness, type ScriptedNode } from "../../client/core-harness.ts";
+import { Harness, type ScriptedNode } from "../../client/core/core-harness.ts";
 
 /** Gives each node real channels. Returns the first byte of each message that each node delivers. */
 function connectChannels(harness: Harness): ReadonlyMap<MemberId, readonly number[]> {

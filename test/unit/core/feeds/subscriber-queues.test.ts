@@ -5,7 +5,7 @@ import {
   BUFFERED_BYTES_MAX,
   BufferedStream,
   type LoggedEvent,
-} from "../../../../src/client/events/buffered-stream.ts";
+} from "../../../../src/client/features/events/buffered-stream.ts";
 import type { ClusterView } from "../../../../src/core/cluster/cluster-view.ts";
 import { Outbox } from "../../../../src/core/cluster/outbox.ts";
 import {

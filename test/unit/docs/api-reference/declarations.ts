@@ -10,7 +10,7 @@ import { join, posix } from "node:path";
 /** A class, interface, type, function or constant, with all its overloads. */
 export interface Declaration {
   readonly name: string;
-  /** Relative to `src` and without an extension, such as `client/api/cache`. */
+  /** Relative to `src` and without an extension, such as `client/cache`. */
   readonly module: string;
   readonly isExported: boolean;
   /** Whether the entry point exports it as a value, so that programs can call or construct it. */

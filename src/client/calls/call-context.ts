@@ -1,0 +1,104 @@
+// What all calls of one cache or view share: the key prefix, the default options, and the checks that the
+// client is open and connected.
+
+import type { Applied } from "../../base/errors.ts";
+import type { Want } from "../../core/messages/requests.ts";
+import { nextTurn } from "../../io/time/real-timers.ts";
+import { amended, closedError } from "../driver/call-errors.ts";
+import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
+import type { BulkLimits } from "../features/bulk/bulk-concurrency.ts";
+import type { KeepPlan } from "../features/loading/options.ts";
+import type { NearGetOptions } from "../features/near/near-cache.ts";
+import type { Caller } from "./acl-checks.ts";
+import { type CallOptions, checkKey, checkKeys, type ReadOptions } from "./arguments.ts";
+import type { FailedCall } from "./failed-calls.ts";
+
+export class CallContext {
+  readonly driver: ClientDriver;
+  /** The key prefix of a view; "" for the root cache. */
+  readonly prefix: string;
+  readonly keep: KeepPlan;
+  /** Whether reads use the near cache. */
+  readonly isNear: boolean;
+
+  constructor(
+    driver: ClientDriver,
+    { prefix, keep, isNear }: Pick<CallContext, "prefix" | "keep" | "isNear">,
+  ) {
+    this.driver = driver;
+    this.prefix = prefix;
+    this.keep = keep;
+    this.isNear = isNear;
+  }
+
+  /** Validates the key and prepends `prefix`. @throws {CacheError} ERR_INVALID_ARGUMENT */
+  fullKey(key: unknown): string {
+    checkKey(key);
+    if (this.prefix === "") return key;
+    const name = this.prefix + key;
+    checkKey(name);
+    return name;
+  }
+
+  /** Describes a call on one key for its error. The key may be invalid. */
+  callOf(operation: string, key: unknown, options: unknown): FailedCall {
+    return { operation, key: typeof key === "string" ? this.prefix + key : undefined, options };
+  }
+
+  fullKeys(keys: unknown): readonly string[] {
+    const list = checkKeys(keys);
+    return this.prefix === "" ? list : checkKeys(list.map((key) => this.prefix + key));
+  }
+
+  limits(given: CallOptions): CallLimits {
+    return { deadlineMs: this.driver.nowMs() + this.timeoutOf(given), signal: given.signal };
+  }
+
+  bulkLimits({ timeout, signal }: CallOptions): BulkLimits {
+    const { timeoutMs, isTimeoutGiven } = this.driver.options;
+    return {
+      timeoutMs: timeout ?? timeoutMs,
+      isTotalTimeout: timeout !== undefined || isTimeoutGiven,
+      signal,
+    };
+  }
+
+  timeoutOf({ timeout }: CallOptions): number {
+    return timeout ?? this.driver.options.timeoutMs;
+  }
+
+  caller(): Caller {
+    return { user: this.driver.options.user, grants: this.driver.grants };
+  }
+
+  checkOpen(): void {
+    if (this.driver.isClosed) throw closedError();
+  }
+
+  /** Rejects with ERR_CLOSED asynchronously, so that a caller's retry loop cannot block the event loop. */
+  async rejectClosed(applied?: Applied): Promise<void> {
+    await nextTurn();
+    throw closedError(applied);
+  }
+
+  /** Whether a `lazy` client has not connected yet. Throws ERR_UNAUTHORIZED if its secret was refused. */
+  isUnconnected(applied?: Applied): boolean {
+    const { options, core, isClosed } = this.driver;
+    if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;
+    const refusal = this.driver.firstConnection.refusal();
+    if (refusal !== undefined) throw amended(refusal, { applied });
+    return true;
+  }
+
+  getOptions(wanted: Want, given: ReadOptions): NearGetOptions {
+    const { options } = this.driver;
+    // The near cache (this process's local copy) needs each value's version and expiry, so fetch those too.
+    const want = wanted === "value" && this.isNear ? "entry" : wanted;
+    return {
+      want,
+      read: given.read ?? options.read,
+      readFrom: given.readFrom ?? options.readFrom,
+      skipsNear: !this.isNear,
+    };
+  }
+}

@@ -1,0 +1,74 @@
+// A client's read and load statistics.
+
+import type { TroubleCounts } from "../core/contract/state-machine-types.ts";
+
+/** Counters of one client since it connected, and its hit ratio. */
+export interface CacheStats {
+  /** Reads that found a fresh value, counted per key. */
+  readonly hits: number;
+  /** Keys that a read did not find. */
+  readonly misses: number;
+  /** Hits divided by all reads, from 0 to 1; 0 before the first read. */
+  readonly hitRatio: number;
+  /** Stale values that `getOrSet` returned (stale-while-revalidate). */
+  readonly stale: number;
+  /** How many times a `load` function was called. */
+  readonly loads: number;
+  /** Loads and refreshes that threw, timed out, or returned a value that cannot be encoded. */
+  readonly loadErrors: number;
+  readonly loadMs: number;
+  /** Loads without stampede protection: the cache did not answer, or another client's load took too long. */
+  readonly loadsAlone: number;
+  /** Loaded values that were not stored: a newer write won, they were too large, or the write failed. */
+  readonly notKept: number;
+  /** Requests that were sent again, after a delay, a lost connection or a refusal. */
+  readonly retries: number;
+  /** Requests that another node answered in place of the key's first replica. */
+  readonly failovers: number;
+  /** Requests that failed because their time ran out. */
+  readonly timeouts: number;
+  /** The near cache's size and hits (option `near` of `connect`). */
+  readonly near: NearStats;
+}
+
+export interface NearStats {
+  readonly hits: number;
+  readonly entries: number;
+  readonly bytes: number;
+}
+
+const NO_NEAR: NearStats = Object.freeze({ hits: 0, entries: 0, bytes: 0 });
+const NO_TROUBLE: Readonly<TroubleCounts> = Object.freeze({ retries: 0, failovers: 0, timeouts: 0 });
+
+export class LoadStats {
+  #hits = 0;
+  #misses = 0;
+  staleTotal = 0;
+  loadsTotal = 0;
+  loadErrorsTotal = 0;
+  loadMsTotal = 0;
+  aloneTotal = 0;
+  lostTotal = 0;
+
+  read(isFound: boolean): void {
+    if (isFound) this.#hits++;
+    else this.#misses++;
+  }
+
+  snapshot(near = NO_NEAR, trouble = NO_TROUBLE): CacheStats {
+    const reads = this.#hits + this.#misses;
+    return {
+      hits: this.#hits,
+      misses: this.#misses,
+      hitRatio: reads === 0 ? 0 : this.#hits / reads,
+      stale: this.staleTotal,
+      loads: this.loadsTotal,
+      loadErrors: this.loadErrorsTotal,
+      loadMs: Math.round(this.loadMsTotal),
+      loadsAlone: this.aloneTotal,
+      notKept: this.lostTotal,
+      ...trouble,
+      near,
+    };
+  }
+}

@@ -1,0 +1,365 @@
+// Client options: the cluster's address and the client's behaviour. `resolveClientOptions` is the only place
+// with defaults and validation.
+
+import { types } from "node:util";
+import { SEEDS_MAX } from "../../base/connection/address.ts";
+import { type ClusterUrl, parseClusterUrl } from "../../base/connection/cluster-url.ts";
+import { CacheError, invalidOption } from "../../base/errors.ts";
+import { shortenName } from "../../base/text/shorten-name.ts";
+import { parseBytes, parseDurationMs } from "../../base/text/units.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Want } from "../../core/messages/requests.ts";
+import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
+import { CALL_TIMEOUT_MS } from "../../core/shared/failover-timing.ts";
+import type { TlsOptions } from "../../io/links/link.ts";
+import { SECRETS_MAX, type SecretList } from "../../io/security/auth-proofs.ts";
+import { isPem } from "../../io/security/pem.ts";
+import { requireChannelBinding } from "../../io/security/tls-channel-binding.ts";
+import { READ_FROM, type ReadFrom } from "../core/contract/state-machine-types.ts";
+import { type KeepPlan, NO_KEEP, resolveKeep, type WaitUntil } from "../features/loading/options.ts";
+import type { NearOptions } from "../features/near/near-cache.ts";
+import { decodeWithBuffers } from "../values/decode-as-buffers.ts";
+import { type Decode, decodeValue } from "../values/value-codec.ts";
+import { type KeepOptions, TIMER_MS_MAX, type Ttl, unknownOptionText } from "./arguments.ts";
+
+/** Options of {@link connect}. All have defaults. */
+export interface CacheOptions extends KeepOptions {
+  /**
+   * The default timeout of a call in milliseconds, 1 to 2^31 - 1. If a node fails, the client retries the
+   * call on another node. A lower timeout leaves less time for that retry.
+   * @default 1000
+   */
+  readonly timeout?: number | undefined;
+  /**
+   * Milliseconds that {@link connect} keeps trying to reach a seed, 1 to 2^31 - 1.
+   * @default 3000, or `timeout` when that is more
+   */
+  readonly connectTimeout?: number | undefined;
+  /**
+   * The cluster's shared secret or, with `user`, that user's secret. During secret rotation, pass a list with
+   * the current secret first. To change secrets without a restart, pass a function: it runs on each connect.
+   * @default none
+   */
+  readonly secret?: ClientSecret | undefined;
+  /**
+   * The user to authenticate as, with `secret`.
+   * @default none: authenticate with the cluster's secret
+   */
+  readonly user?: string | undefined;
+  /**
+   * `true`, or certificates in PEM, to use TLS for every connection. A `ringholds://` URL implies `true`.
+   * @default false
+   */
+  readonly tls?: boolean | TlsOptions | undefined;
+  /** When writes are acknowledged unless the call says otherwise. @default the cluster's */
+  readonly write?: WriteMode | undefined;
+  /** The consistency of reads unless the call says otherwise. @default the cluster's */
+  readonly read?: ReadMode | undefined;
+  /**
+   * Which replica serves a read with `read: "one"`. A call can override it.
+   * - `first`: the key's first replica, which has all acknowledged writes.
+   * - `any`: a replica chosen by latency and load. It may lack the writes of the last few milliseconds.
+   * - `nearest`: the replica in this process, on this machine or in `zone`. It may lack the latest writes of
+   *   other clients. This client always sees its own writes.
+   * @default "first"
+   */
+  readonly readFrom?: ReadFrom | undefined;
+  /**
+   * The zone that this client runs in, for `readFrom: "nearest"`.
+   * @default the zone of the node that `createCache` started in this process, or none
+   */
+  readonly zone?: string | undefined;
+  /** The cluster's name; nodes of another one are refused. @default "ringhold" */
+  readonly cluster?: string | undefined;
+  /** Whether the process may exit while the cache is open. Calls in flight keep it alive. @default false */
+  readonly unref?: boolean | undefined;
+  /**
+   * Whether {@link connect} resolves immediately and connects in the background, so that a program can start
+   * while the cluster is down. The first calls wait for the first connection attempt. After that, until a
+   * node is reached, reads miss, writes fail, and `getOrSet` returns what its `load` function returns.
+   * @default false
+   */
+  readonly lazy?: boolean | undefined;
+  /**
+   * Whether bytes come back as a `Buffer`, also inside objects. Otherwise they are a plain `Uint8Array`.
+   * @default false
+   */
+  readonly buffers?: boolean | undefined;
+  /**
+   * Whether this client stores objects in a compact format (msgpack records), in which similar objects share
+   * one list of property names. Lists of rows become smaller and faster to read. Clients can read the format
+   * without setting this option, but 0.2.0 and earlier fail with ERR_PROTOCOL: upgrade all readers first.
+   * @default false
+   */
+  readonly records?: boolean | undefined;
+  /**
+   * Enables the near cache, which serves recently read values from this process's memory. `memory`: its size,
+   * 64 MiB by default. `staleFor`: its maximum staleness, one second by default. `true` uses both defaults.
+   * @default false
+   */
+  readonly near?: boolean | { readonly memory?: number | string; readonly staleFor?: Ttl } | undefined;
+  /**
+   * For platforms that freeze a function after its response. Called during a `getOrSet` with a promise for
+   * each store or refresh that may outlive the call. An error that it throws goes to the call's `onError`.
+   * @default none
+   */
+  readonly waitUntil?: WaitUntil | undefined;
+}
+
+/** A secret, a list of secrets (nodes must accept one of them), or a function that returns either. */
+export type ClientSecret = string | readonly string[] | (() => string | readonly string[]);
+
+/** The object form of {@link connect}'s first argument: seeds, and optionally other options. */
+export interface ConnectTarget extends CacheOptions {
+  /** `host:port` of some nodes; the others are discovered from them. The default port is 7400. */
+  readonly seeds: string | readonly string[];
+}
+
+/** {@link CacheOptions} after validation, with all defaults filled in. */
+export interface ResolvedClientOptions {
+  readonly seeds: readonly string[];
+  readonly timeoutMs: number;
+  /** Whether the application set `timeout` explicitly. */
+  readonly isTimeoutGiven: boolean;
+  readonly connectTimeoutMs: number;
+  /** Returns the secrets to offer (several during a rotation). A function, so logged options hide them. */
+  readonly secrets: () => SecretList;
+  /** The user to authenticate as; "" to use the cluster's shared secret. */
+  readonly user: string;
+  readonly tls: TlsOptions | undefined;
+  readonly write: WriteMode | undefined;
+  readonly read: ReadMode | undefined;
+  readonly readFrom: ReadFrom;
+  /** The zone (such as a rack) in which this client runs; "" for none. */
+  readonly zone: string;
+  /** Set if this client belongs to a node that runs in the same process. */
+  readonly ownNode?: OwnNode;
+  readonly cluster: string;
+  readonly isUnref: boolean;
+  readonly isLazy: boolean;
+  readonly decode: Decode;
+  readonly useRecords: boolean;
+  /** The default storage options of writes: `ttl`, `staleFor`, `tags` and `pinned`. */
+  readonly keep: KeepPlan;
+  readonly near: NearOptions | undefined;
+  readonly waitUntil: WaitUntil | undefined;
+}
+
+/** A node in the client's process. */
+export interface OwnNode {
+  readonly address: string;
+  /** Reads the key from this node's store; `undefined` if the node is not an up-to-date replica of it. */
+  read(key: string, want: Want): GetReply | undefined;
+}
+
+/** Longer than a call's timeout, because nodes may still be starting when their clients connect. */
+const CONNECT_TIMEOUT_MS_DEFAULT = 3_000;
+
+/** The names of all options. `satisfies` makes the compiler report a missing name. */
+const OPTION_NAMES = Object.keys({
+  seeds: 0,
+  timeout: 0,
+  connectTimeout: 0,
+  secret: 0,
+  user: 0,
+  tls: 0,
+  write: 0,
+  read: 0,
+  readFrom: 0,
+  zone: 0,
+  cluster: 0,
+  unref: 0,
+  lazy: 0,
+  buffers: 0,
+  records: 0,
+  ttl: 0,
+  staleFor: 0,
+  tags: 0,
+  pinned: 0,
+  near: 0,
+  waitUntil: 0,
+} satisfies Record<keyof ConnectTarget, 0>);
+
+/**
+ * Reads a URL (`ringhold://a:7400,b:7400`, `ringholds://` for TLS, `ringhold://user:secret@a` for a user) or
+ * an object with seeds, fills defaults and checks every field. Options of the second argument win over those
+ * of the first. Does not change its arguments; returns a frozen object.
+ *
+ * @throws {CacheError} ERR_INVALID_OPTION naming the option and, unless it is the secret, the value received
+ */
+export function resolveClientOptions(target: unknown, options: unknown = {}): ResolvedClientOptions {
+  if (!isRecord(options))
+    throw invalidOption("options", "an object", typeof options === "string" ? "a string" : options);
+  if ("seeds" in options) throw invalidOption("seeds", "part of the first argument", options.seeds);
+  const given = defined({ ...(isRecord(target) ? target : { seeds: target }), ...defined(options) });
+  for (const name of Object.keys(given)) if (!OPTION_NAMES.includes(name)) throw unknownOption(name);
+  const { seeds, isTls, login } = resolveSeeds(given.seeds);
+  if (login !== undefined && (given.user !== undefined || given.secret !== undefined)) {
+    throw invalidOption("seeds", "without user and secret if either option is set", given.seeds);
+  }
+  const givenUser = login?.user || given.user;
+  const user = givenUser === undefined ? "" : identifier("user", givenUser);
+  const secrets = resolveSecret(login?.secret ?? given.secret);
+  if (user !== "" && secrets === NO_SECRETS) throw invalidOption("secret", "given with user", undefined);
+  const timeoutMs = milliseconds("timeout", given.timeout ?? CALL_TIMEOUT_MS);
+  const tls = resolveTls(given.tls, isTls);
+  if (tls !== undefined) requireChannelBinding();
+  const connectFallback = Math.max(CONNECT_TIMEOUT_MS_DEFAULT, timeoutMs);
+  return Object.freeze({
+    seeds,
+    timeoutMs,
+    isTimeoutGiven: given.timeout !== undefined,
+    connectTimeoutMs: milliseconds("connectTimeout", given.connectTimeout ?? connectFallback),
+    secrets,
+    user,
+    tls,
+    write: oneOf("write", given.write, WRITE_MODES),
+    read: oneOf("read", given.read, READ_MODES),
+    readFrom: oneOf("readFrom", given.readFrom, READ_FROM) ?? "first",
+    zone: given.zone === undefined ? "" : zoneName(given.zone),
+    cluster: identifier("cluster", given.cluster ?? "ringhold"),
+    isUnref: boolean("unref", given.unref ?? false),
+    isLazy: boolean("lazy", given.lazy ?? false),
+    decode: boolean("buffers", given.buffers ?? false) ? decodeWithBuffers : decodeValue,
+    useRecords: boolean("records", given.records ?? false),
+    keep: resolveDefaults(given),
+    near: resolveNear(given.near),
+    waitUntil: resolveWaitUntil(given.waitUntil),
+  });
+}
+
+export const NEAR_DEFAULTS: NearOptions = Object.freeze({ bytesMax: 64 * 1024 * 1024, staleMs: 1_000 });
+
+function resolveNear(value: unknown): NearOptions | undefined {
+  if (value === undefined || value === false) return undefined;
+  if (value === true) return NEAR_DEFAULTS;
+  if (!isRecord(value)) throw invalidOption("near", "true, false or an object { memory, staleFor }", value);
+  for (const name of Object.keys(value))
+    if (name !== "memory" && name !== "staleFor")
+      throw invalidOption("near", "an object { memory, staleFor }", name);
+  const { memory = NEAR_DEFAULTS.bytesMax, staleFor = NEAR_DEFAULTS.staleMs } = value;
+  const bytesMax = typeof memory === "string" ? parseBytes(memory) : memory;
+  if (!Number.isSafeInteger(bytesMax) || Number(bytesMax) < 1)
+    throw invalidOption("near.memory", "bytes, or a string such as 64mb", memory);
+  const staleMs = typeof staleFor === "string" ? parseDurationMs(staleFor) : staleFor;
+  if (typeof staleMs !== "number" || !(staleMs > 0) || staleMs === Number.POSITIVE_INFINITY)
+    throw invalidOption("near.staleFor", "milliseconds above 0, or a string such as 500ms", staleFor);
+  return { bytesMax: Number(bytesMax), staleMs };
+}
+
+function resolveWaitUntil(value: unknown): WaitUntil | undefined {
+  if (value === undefined || typeof value === "function") return value as WaitUntil | undefined;
+  throw invalidOption("waitUntil", "a function", value);
+}
+
+/** Validates the client's default `ttl`, `staleFor`, `tags` and `pinned`. Throws ERR_INVALID_OPTION. */
+function resolveDefaults({ ttl, staleFor, tags, pinned }: Record<string, unknown>): KeepPlan {
+  try {
+    return resolveKeep({ ttl, staleFor, tags, pinned } as KeepOptions, NO_KEEP);
+  } catch (error) {
+    if (!(error instanceof CacheError)) throw error;
+    const message = error.message.replace("Argument", "Option");
+    throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: error.details.argument } });
+  }
+}
+
+function resolveSeeds(input: unknown): ClusterUrl {
+  const list = typeof input === "string" ? [input] : input;
+  const isList = Array.isArray(list) && list.every((part) => typeof part === "string");
+  if (!isList || list.length === 0) {
+    throw invalidOption("seeds", "a URL such as ringhold://host:7400 or an array of host:port", input);
+  }
+  const urls = list.map((text: string) => {
+    const url = parseClusterUrl(text);
+    if ("expected" in url) throw invalidOption("seeds", url.expected, text);
+    return url;
+  });
+  const first = urls[0]!;
+  if (urls.length > 1 && urls.some(({ login }) => login !== undefined))
+    throw invalidOption("seeds", "a single URL if it has a secret", input);
+  if (urls.some(({ isTls }) => isTls !== first.isTls))
+    throw invalidOption("seeds", "all ringhold:// or all ringholds://", input);
+  const seeds = new Set(urls.flatMap((url) => url.seeds));
+  if (seeds.size > SEEDS_MAX) throw invalidOption("seeds", `at most ${SEEDS_MAX} addresses`, seeds.size);
+  return { ...first, seeds: Object.freeze([...seeds]) };
+}
+
+const NO_SECRETS = (): SecretList => [];
+
+function resolveSecret(value: unknown): () => SecretList {
+  if (value === undefined) return NO_SECRETS;
+  if (typeof value === "function") return () => checkSecrets((value as () => unknown)());
+  const secrets = checkSecrets(value);
+  return () => secrets;
+}
+
+function checkSecrets(value: unknown): SecretList {
+  const list: readonly unknown[] = Array.isArray(value) ? value : [value];
+  const isRing = list.every((text) => typeof text === "string" && text !== "");
+  if (isRing && list.length >= 1 && list.length <= SECRETS_MAX) return list as readonly string[];
+  // The invalid value may still contain the secret, so the error shows only its type.
+  const expected = `a non-empty string, or a list of 1 to ${SECRETS_MAX} of them`;
+  throw invalidOption("secret", expected, typeof value);
+}
+
+function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
+  if (value === undefined) return isTlsUrl ? {} : undefined;
+  if (value === true) return {};
+  if (value === false) {
+    if (isTlsUrl) throw invalidOption("tls", "true or certificates for a ringholds:// URL", value);
+    return undefined;
+  }
+  if (!isRecord(value)) throw invalidOption("tls", "true, false or an object { ca, cert, key }", value);
+  for (const [name, pem] of Object.entries(value)) {
+    if (!["ca", "cert", "key"].includes(name))
+      throw invalidOption("tls", "an object { ca, cert, key }", name);
+    const isGiven = pem === undefined || typeof pem === "string" || (types.isUint8Array(pem) && isPem(pem));
+    // The value may be part of a private key: only its type is shown.
+    if (!isGiven) throw invalidOption(`tls.${name}`, "a PEM string or bytes", typeof pem);
+  }
+  const { cert, key } = value as TlsOptions;
+  if ((cert === undefined) !== (key === undefined)) {
+    const message = "Options tls.cert and tls.key go together: give both or none";
+    throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "tls" } });
+  }
+  return value as TlsOptions;
+}
+
+/** Validates a zone name. Shortens a long name in the same way as nodes do, so that the names match. */
+function zoneName(value: unknown): string {
+  return identifier("zone", typeof value === "string" ? shortenName(value) : value);
+}
+
+function identifier(name: string, value: unknown): string {
+  if (typeof value === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(value)) return value;
+  throw invalidOption(name, "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
+}
+
+function milliseconds(name: string, value: unknown): number {
+  if (typeof value === "number" && value >= 1 && value <= TIMER_MS_MAX) return value;
+  throw invalidOption(name, `milliseconds from 1 to ${TIMER_MS_MAX}`, value);
+}
+
+function boolean(name: string, value: unknown): boolean {
+  if (typeof value === "boolean") return value;
+  throw invalidOption(name, "true or false", value);
+}
+
+function oneOf<T extends string>(name: string, value: unknown, allowed: readonly T[]): T | undefined {
+  if (value === undefined || allowed.includes(value as T)) return value as T | undefined;
+  throw invalidOption(name, `one of ${allowed.join(", ")}`, value);
+}
+
+function unknownOption(name: string): CacheError {
+  const details = { option: name.slice(0, 100) };
+  return new CacheError("ERR_INVALID_OPTION", unknownOptionText(name, OPTION_NAMES), { details });
+}
+
+function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Drops the options whose value is `undefined`, so that they count as not given. */
+function defined(options: Record<string, unknown>): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+}

@@ -1,0 +1,256 @@
+// The client as a pure state machine. The driver carries out its effects; the simulator runs it under virtual
+// time.
+//
+//   input --> calls       the open calls
+//         |     --> retry policy  which node each call tries next, and when it ends
+//         |     --> attempts      requests in flight, and the calls queued behind them
+//         --> links       connections to the nodes
+//         --> view        the cluster topology, as the nodes push it
+
+import type { CacheError } from "../../base/errors.ts";
+import { type Hashes, slotOfKey } from "../../base/hashing/hash.ts";
+import type { Prng } from "../../base/hashing/prng.ts";
+import { compareIds } from "../../base/ids.ts";
+import { SHARED_LANE } from "../../core/cluster/version-lanes.ts";
+import { isInRing } from "../../core/messages/members.ts";
+import type { ClientReply } from "../../core/messages/replies.ts";
+import type { Machine, Now } from "../../core/state-machine.ts";
+import type {
+  CallRequest,
+  ClientEffect,
+  ClientInput,
+  TroubleCounts,
+} from "./contract/state-machine-types.ts";
+import { CLIENT_TIMING, type ClientTiming } from "./contract/timeouts-and-limits.ts";
+import { ConnectionPool, type UnreachableAddress } from "./links/connection-pool.ts";
+import type { NodeLink } from "./links/node-link.ts";
+import { TopologyView } from "./links/topology-view.ts";
+import { CallTable } from "./requests/call-table.ts";
+import { RecentWrites } from "./requests/recent-writes.ts";
+import { type DistanceOf, Router } from "./requests/router.ts";
+
+export interface ClientCoreOptions {
+  /** `host:port` of at least one node. */
+  readonly seeds: readonly string[];
+  /** A random safe integer above 0. It must be unique, because nodes use it to deduplicate retried writes. */
+  readonly clientId: number;
+  readonly timing?: Partial<ClientTiming>;
+}
+
+export interface ClientCorePorts {
+  readonly hashes: Hashes;
+  readonly prng: Prng;
+  /** Rates how far a node is from this client. @default all nodes are equally far */
+  readonly distanceOf?: DistanceOf;
+}
+
+/** How long a topology delta may stay unusable before the client reconnects to get the full topology. */
+const MISMATCH_MS = 3_000;
+/** A timer that fires more than this late means that this process was paused. */
+const STALL_MS_MIN = 100;
+
+/** The client's state machine: an input updates the open calls, links and topology, and yields effects. */
+export class ClientCore implements Machine<ClientInput, ClientEffect> {
+  readonly #clientId: number;
+  readonly #hashes: Hashes;
+  /** The cluster topology as this client sees it. Callers must not modify it. */
+  readonly view: TopologyView;
+  readonly recentWrites = new RecentWrites();
+  readonly #links: ConnectionPool;
+  readonly #calls: CallTable;
+  #clusterAheadMs = 0;
+  #hasStarted = false;
+  #ringId = "";
+
+  constructor(options: ClientCoreOptions, { hashes, prng, distanceOf }: ClientCorePorts, now: Now) {
+    const { clientId } = options;
+    const timing = { ...CLIENT_TIMING, ...options.timing };
+    const view = new TopologyView(hashes);
+    const links = new ConnectionPool(options.seeds, timing, prng.fork("links"), {
+      linkUp: (link, at, out) => this.#calls.retryPolicy.linkUp(link, at, out),
+      linkDown: (link, at, out) => this.#calls.retryPolicy.linkDown(link, at, out),
+    });
+    const router = new Router(view, links, prng.fork("router"), distanceOf);
+    this.#clientId = clientId;
+    this.#hashes = hashes;
+    this.view = view;
+    this.#links = links;
+    this.#calls = new CallTable(
+      { clientId, timing, view, links, router, prng, recentWrites: this.recentWrites },
+      now,
+    );
+  }
+
+  /** Converts local wall time to the cluster's, as of the latest heartbeat reply. */
+  clusterWallMs(wallMs: number): number {
+    return wallMs + this.#clusterAheadMs;
+  }
+
+  get pending(): number {
+    return this.#calls.pending;
+  }
+
+  get troubleCounts(): Readonly<TroubleCounts> {
+    return this.#calls.counts;
+  }
+
+  /** Addresses of the nodes that calls can be sent to now, ascending. */
+  get connected(): readonly string[] {
+    return this.#links.up.map((link) => link.address);
+  }
+
+  /** The address of a connected node that has the capability and is answering; `undefined` if none. */
+  connectedWith(capability: string): string | undefined {
+    return this.#links.up.find((link) => link.isResponsive && link.can(capability))?.address;
+  }
+
+  isConnected(address: string): boolean {
+    return this.#links.get(address)?.phase === "up";
+  }
+
+  /** Schedules a connection to every member that has none open. Returns whether any was scheduled. */
+  reachAll(nowMs: number): boolean {
+    return this.#links.reachAll(nowMs);
+  }
+
+  /** Whether a link is being opened for the first time, or reopened after it was closed as idle. */
+  get isOpening(): boolean {
+    return this.#links.isOpening;
+  }
+
+  get failures(): readonly UnreachableAddress[] {
+    return this.#links.failures;
+  }
+
+  deadline(): number {
+    if (!this.#hasStarted) return Number.NEGATIVE_INFINITY;
+    return Math.min(this.#calls.deadline(), this.#links.deadlineMs);
+  }
+
+  /** Whether the send queues are long enough that load shedding may reject a new call. */
+  get mayRefuse(): boolean {
+    return this.#calls.queues.areLong;
+  }
+
+  /**
+   * Load shedding: returns the error for a call that would certainly be rejected now, or `undefined`. Changes
+   * no state. Must be cheap: under overload most calls end here, and take CPU time from the accepted calls.
+   */
+  refusalOf(request: CallRequest, deadlineMs: number, nowMs: number): CacheError | undefined {
+    if (!("key" in request) || !this.mayRefuse) return undefined;
+    const owner = this.view.preferenceList(slotOfKey(request.key))[0];
+    const address = owner === undefined ? undefined : this.view.member(owner)?.address;
+    const link = address === undefined ? undefined : this.#links.get(address);
+    return link && this.#calls.queues.refusalOf(request, link, { deadlineMs, nowMs });
+  }
+
+  step(input: ClientInput, now: Now): readonly ClientEffect[] {
+    const out: ClientEffect[] = [];
+    switch (input.kind) {
+      case "call":
+        this.recentWrites.started(input.callId, input.request);
+        this.#calls.start(input, now, out);
+        break;
+      case "gets":
+        this.#calls.startReads(input, now, out);
+        break;
+      case "cancel":
+        for (const callId of input.callIds) this.recentWrites.ended(callId, now.monoMs);
+        this.#calls.cancel(input.callIds, now, out);
+        break;
+      case "extend":
+        this.#calls.extend(input.callIds, input.deadlineMs);
+        break;
+      case "message":
+        this.#calls.retryPolicy.received(input.ownMs ?? 0);
+        this.#message(input.address, input.message, now, out);
+        break;
+      case "messages":
+        this.#calls.retryPolicy.received(input.ownMs ?? 0);
+        for (const message of input.messages) this.#message(input.address, message, now, out);
+        break;
+      case "progress":
+        this.#links.get(input.address)?.progressed(now.monoMs);
+        break;
+      case "link":
+        this.#link(input, now, out);
+        break;
+      case "tick":
+        this.#tick(now, out);
+        break;
+      case "close":
+        this.#calls.close(now, out);
+        this.#links.close(out);
+        break;
+    }
+    this.#calls.retryPolicy.publishOrder.flush(now, out);
+    if (this.recentWrites.hasWritesInFlight)
+      for (const effect of out)
+        if (effect.kind === "settle") this.recentWrites.ended(effect.callId, now.monoMs);
+    return out;
+  }
+
+  #message(address: string, message: ClientReply, now: Now, out: ClientEffect[]): void {
+    const link = this.#links.get(address);
+    if (link === undefined || link.phase === "waiting" || link.phase === "dialling") return;
+    link.heard(now.monoMs);
+    if (message.kind === "claimed" && message.status === "yours") link.leaseGrantedMs = now.monoMs;
+    if (message.kind === "pong") {
+      link.lane = message.lane ?? SHARED_LANE;
+      this.#clusterAheadMs = this.#calls.direct.beat(address, message, now) - now.wallMs;
+      this.#links.pong(link, message, now, out);
+      this.#resolveMismatch(link, now, out);
+    } else if (message.kind === "topology") {
+      link.mismatch = undefined;
+      if (this.view.apply(message)) this.#viewChanged(now, out);
+    } else if (message.kind === "topologyUpdate") {
+      const outcome = this.view.applyUpdate(message);
+      link.mismatch = outcome === "mismatch" ? { ringId: message.ringId, sinceMs: now.monoMs } : undefined;
+      if (outcome === "taken") this.#viewChanged(now, out);
+    } else if (message.kind === "overloaded") this.#calls.retryPolicy.overloaded(link, message, now, out);
+    else this.#calls.retryPolicy.replied(link, message, now, out);
+  }
+
+  /** Reconnects to get the full topology if the node's last delta has been unusable for `MISMATCH_MS`. */
+  #resolveMismatch(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    const { mismatch } = link;
+    if (mismatch === undefined) return;
+    if (mismatch.ringId === this.view.ringId) link.mismatch = undefined;
+    else if (now.monoMs - mismatch.sinceMs >= MISMATCH_MS) this.#links.renew(link, now, out);
+  }
+
+  #link(input: Extract<ClientInput, { kind: "link" }>, now: Now, out: ClientEffect[]): void {
+    if (this.#calls.isClosed) return;
+    if (input.isUp) this.#links.opened(input.address, input.capabilities ?? "all", now, out);
+    else {
+      const failure = { code: input.code ?? "ERR_UNREACHABLE", reason: input.reason ?? "connection lost" };
+      this.#links.closed(input.address, failure, now, out);
+      this.#calls.retryPolicy.hastenWaiting();
+    }
+  }
+
+  #tick(now: Now, out: ClientEffect[]): void {
+    if (this.#calls.isClosed) return;
+    const lateMs = now.monoMs - this.deadline();
+    if (this.#hasStarted && lateMs > STALL_MS_MIN) this.#links.discountPause(lateMs, now);
+    this.#hasStarted = true;
+    this.#links.tick(now, out);
+    this.#calls.tick(now, out);
+  }
+
+  /**
+   * Updates the links after a topology change. Each client orders the members differently, so that in a large
+   * cluster the clients' persistent connections are spread over all nodes.
+   */
+  #viewChanged(now: Now, out: ClientEffect[]): void {
+    const scored = this.view.members
+      .filter((member) => isInRing(member.ringState))
+      .map(({ id, address }) => ({ id, address, score: this.#hashes.hash32(id, this.#clientId >>> 0) }));
+    scored.sort((a, b) => a.score - b.score || compareIds(a.id, b.id));
+    out.push({ kind: "topology" });
+    const addresses = scored.map(({ address }) => address);
+    this.#links.setMembers(addresses, now, out);
+    if (this.#ringId !== "" && this.#ringId !== this.view.ringId) this.#calls.direct.ringChanged(now);
+    this.#ringId = this.view.ringId;
+  }
+}

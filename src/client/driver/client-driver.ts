@@ -1,0 +1,302 @@
+// The entry point of every call of a client: passes the call through the near cache and load shedding, and
+// starts it in the client's state machine (the core). Also closes the client. The files in driver/ run the
+// core, batch reads, deliver results and make the first connection.
+
+import { randomInt } from "node:crypto";
+import type { Grants } from "../../base/connection/acl-grants.ts";
+import type { CacheError } from "../../base/errors.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
+import { Prng } from "../../base/hashing/prng.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Now } from "../../core/state-machine.ts";
+import { dialLink } from "../../io/links/link-dial.ts";
+import { allowManyListeners } from "../../io/time/abort-signals.ts";
+import { fastMonotonicMs, readNow, wallMs } from "../../io/time/clock.ts";
+import { TickScheduler } from "../../io/time/tick-scheduler.ts";
+import { NEAR_DEFAULTS, type ResolvedClientOptions } from "../calls/options.ts";
+import { ClientCore } from "../core/client-core.ts";
+import type {
+  CallReply,
+  CallRequest,
+  ClientInput,
+  GetOptions,
+} from "../core/contract/state-machine-types.ts";
+import { scopeOf } from "../core/requests/call.ts";
+import type { StartGate } from "../features/events/start-gate.ts";
+import type { InvalidationPoller } from "../features/near/invalidation-poller.ts";
+import type { NearCache } from "../features/near/near-cache.ts";
+import { startNearCache } from "../features/near/near-cache-setup.ts";
+import { Batches, type ClientGets } from "./batches.ts";
+import { closedError } from "./call-errors.ts";
+import { Connections, type Dial } from "./connections.ts";
+import { CoreRunner } from "./core-runner.ts";
+import { connectError, FirstConnection } from "./first-connection.ts";
+import { InFlightWork } from "./in-flight-work.ts";
+import type { IncrementRequest } from "./increment-coalescer.ts";
+import { distancesFrom } from "./member-distance.ts";
+import { PendingCalls } from "./pending-calls.ts";
+import { SingleWaiter, type Waiter } from "./waiters.ts";
+
+export interface CallLimits extends Pick<Waiter, "isSubCall" | "neverShed"> {
+  /** The call's deadline on the monotonic clock. */
+  readonly deadlineMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A dummy pending call that makes `close` wait for an operation that consists of several requests. */
+const MULTI_PART_CALL: Waiter = { settle: () => {} };
+
+/** Runs the client's state machine (`ClientCore`) with real timers and sockets, and starts its calls. */
+export class ClientDriver {
+  readonly options: ResolvedClientOptions;
+  readonly hashes: Hashes;
+  readonly core: ClientCore;
+  /** Counts the loads and transactions in flight. `close` waits up to five seconds for them to finish. */
+  readonly inFlight = new InFlightWork();
+  readonly firstConnection: FirstConnection;
+  readonly #connections: Connections;
+  readonly #calls: PendingCalls;
+  readonly #runner: CoreRunner;
+  readonly #batches: Batches;
+  readonly #scheduler: TickScheduler;
+  #near: NearCache | undefined;
+  #follower: InvalidationPoller | undefined;
+  readonly #closeTasks: (() => Promise<unknown>)[] = [];
+  #closing: Promise<void> | undefined;
+
+  constructor(options: ResolvedClientOptions, hashes: Hashes, dial: Dial = dialLink) {
+    const connections = new Connections(options, dial, {
+      feed: (input) => this.#runner.feed(input),
+      receive: (...frame) => this.#runner.receive(...frame),
+    });
+    const distanceOf = distancesFrom({ zone: options.zone, nodeAddress: options.ownNode?.address ?? "" });
+    const core = new ClientCore(
+      { seeds: options.seeds, clientId: connections.clientId, timing: { dialMsMax: connections.dialMsMax } },
+      { hashes, prng: new Prng(randomInt(2 ** 32)), distanceOf },
+      readNow(),
+    );
+    const scheduler = new TickScheduler({
+      nowMs: () => this.nowMs(),
+      deadline: () => core.deadline(),
+      tick: (lateMs) => this.#runner.tick(lateMs),
+    });
+    if (options.isUnref) scheduler.keepAlive(false);
+    const firstConnection = new FirstConnection(core, options, {
+      tick: () => this.#runner.feed({ kind: "tick" }),
+      isOver: () => this.#runner.isOver,
+    });
+    const calls = new PendingCalls(scheduler, firstConnection, options.isUnref);
+    const runner = new CoreRunner(core, { connections, scheduler, calls, firstConnection });
+    const batches = new Batches(core, { runner, calls, startWrite: (...call) => this.startWithin(...call) });
+
+    this.options = options;
+    this.hashes = hashes;
+    this.core = core;
+    this.#connections = connections;
+    this.firstConnection = firstConnection;
+    this.#calls = calls;
+    this.#runner = runner;
+    this.#batches = batches;
+    this.#scheduler = scheduler;
+    if (options.near !== undefined) this.startNear();
+  }
+
+  /** The near cache; `undefined` until the client or one of its views has asked for it. */
+  get near(): NearCache | undefined {
+    return this.#near;
+  }
+
+  /** Starts the near cache, which the client and its views share. Does nothing if it runs already. */
+  startNear(): void {
+    if (this.#near !== undefined || this.isClosed) return;
+    this.#batches.flush();
+    const { near, follower } = startNearCache(this.options.near ?? NEAR_DEFAULTS, {
+      core: this.core,
+      hashes: this.hashes,
+      wallMs: this.wallMs,
+      call: (...call) => void this.start(...call),
+    });
+    // The near cache has not seen the calls in flight begin, so any of them may change any key.
+    this.#calls.afterEachInFlight(() => near.clear());
+    this.#near = near;
+    this.#follower = follower;
+  }
+
+  /** The cluster's wall time. */
+  readonly wallMs = (): number => this.core.clusterWallMs(wallMs());
+
+  /** The user's ACL grants; `undefined` for unrestricted access, and before the first connection. */
+  get grants(): Grants | undefined {
+    return this.#connections.grants;
+  }
+
+  nowMs(): number {
+    return readNow().monoMs;
+  }
+
+  /** Starts connecting; see {@link FirstConnection.ready}. */
+  ready(timeoutMs: number): Promise<boolean> {
+    return this.firstConnection.ready(timeoutMs);
+  }
+
+  /** Builds the error to throw when {@link ClientDriver.ready} resolved to false. */
+  connectError(): CacheError {
+    return connectError(this.core);
+  }
+
+  /** Makes one call. Rejects with its error, or with the signal's reason. */
+  call(request: CallRequest, limits: CallLimits): Promise<CallReply> {
+    const { signal } = limits;
+    if (signal === undefined) {
+      return new Promise((resolve, reject) => {
+        this.start(request, limits.deadlineMs, new SingleWaiter(resolve, reject, limits));
+      });
+    }
+    if (signal.aborted) return Promise.reject(signal.reason);
+    let onAbort = (): void => {};
+    const result = new Promise<CallReply>((resolve, reject) => {
+      const callId = this.start(request, limits.deadlineMs, new SingleWaiter(resolve, reject, limits));
+      onAbort = () => {
+        this.cancel([callId]);
+        reject(signal.reason);
+      };
+      allowManyListeners(signal).addEventListener("abort", onAbort, { once: true });
+    });
+    return result.finally(() => signal.removeEventListener("abort", onAbort));
+  }
+
+  /**
+   * Adds a read to the current batch. The batch is sent when the calling code returns or awaits, or before
+   * any other call starts. The read's timeout starts then, so that long synchronous code does not use it up.
+   */
+  batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
+    if (this.isClosed) {
+      this.start({ kind: "get", key, ...get }, this.nowMs() + timeoutMs, caller);
+      return;
+    }
+    const own = this.readOwnReplica(key, get);
+    if (own !== undefined) caller.settle(own);
+    else this.#batches.addRead(key, get, timeoutMs, this.#near?.reading(key, get, caller) ?? caller);
+  }
+
+  /** With `readFrom: "nearest"`, reads the key from the node in this process; `undefined` if it cannot. */
+  readOwnReplica(key: string, get: GetOptions): GetReply | undefined {
+    const { ownNode } = this.options;
+    if (ownNode === undefined || get.readFrom !== "nearest") return undefined;
+    if (this.core.view.ring === undefined || scopeOf(get, this.core.view.defaultRead) !== "any")
+      return undefined;
+    this.#batches.flushWrites();
+    return this.core.recentWrites.includes(key, fastMonotonicMs()) ? undefined : ownNode.read(key, get.want);
+  }
+
+  /** Starts one read per key, without load shedding. Returns the first call ID; 0 if the client is closed. */
+  startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
+    this.#batches.flush();
+    const { near } = this;
+    const waiters =
+      near === undefined
+        ? callers
+        : callers.map((caller, index) => near.reading(gets.keys[index]!, gets.get, caller));
+    if (!this.#runner.isOver) return this.#batches.enterGets({ ...gets, neverShed: true }, waiters);
+    for (const waiter of waiters) this.#calls.refuse(waiter, closedError());
+    return 0;
+  }
+
+  batchIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
+    this.#batches.addIncrement(request, timeoutMs, caller);
+  }
+
+  /** As {@link ClientDriver.start} with a deadline `timeoutMs` from now. */
+  startWithin(request: CallRequest, timeoutMs: number, caller: Waiter): void {
+    this.#batches.flush();
+    if (this.isClosed || this.#runner.isStepping) {
+      this.start(request, this.nowMs() + timeoutMs, caller);
+      return;
+    }
+    const waiter = this.#near?.calling(request, caller) ?? caller;
+    const now = readNow();
+    const deadlineMs = now.monoMs + timeoutMs;
+    const neverShed = waiter.neverShed === true;
+    const refusal = neverShed ? undefined : this.core.refusalOf(request, deadlineMs, now.monoMs);
+    if (refusal !== undefined) {
+      this.#calls.refuse(waiter, refusal);
+      return;
+    }
+    const callId = this.#calls.enter(waiter);
+    this.#runner.run({ kind: "call", callId, request, deadlineMs, neverShed }, now);
+  }
+
+  /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */
+  start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
+    this.#batches.flush();
+    const waiter = this.#near?.calling(request, caller) ?? caller;
+    if (this.#runner.isOver || (this.isClosed && waiter.isSubCall !== true)) {
+      const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
+      this.#calls.refuse(waiter, isRead ? closedError() : closedError("no"));
+      return this.#calls.skipId();
+    }
+    const callId = this.#calls.enter(waiter);
+    this.#runner.feed({ kind: "call", callId, request, deadlineMs, neverShed: waiter.neverShed === true });
+    return callId;
+  }
+
+  /** Cancels calls. Ignores calls that have ended. */
+  cancel(callIds: readonly number[]): void {
+    const open = this.#calls.cancel(callIds);
+    if (open.length === 0) return;
+    this.#runner.feed({ kind: "cancel", callIds: open });
+    this.#calls.maybeIdle();
+  }
+
+  /** Moves the deadline of calls. Ignores calls that have ended. */
+  extend(callIds: readonly number[], deadlineMs: number): void {
+    this.#runner.feed({ kind: "extend", callIds, deadlineMs });
+  }
+
+  /**
+   * Begins a call made of several requests. `close` waits for it, and its requests (marked `isSubCall`) may
+   * still start while the client closes. Returns a function to call once, when the whole call ends.
+   */
+  hold(): () => void {
+    const callId = this.#calls.enter(MULTI_PART_CALL);
+    return () => {
+      this.#calls.cancel([callId]);
+      this.#calls.maybeIdle();
+    };
+  }
+
+  /** Installs the `StartGate`, which delays calls while a `watch` or `subscribe` is starting. */
+  useGate(gate: StartGate): void {
+    this.#runner.gate = gate;
+  }
+
+  /** Registers a task that `close` runs and awaits. The task must mark its calls with `isSubCall`. */
+  beforeClose(task: () => Promise<unknown>): void {
+    this.#closeTasks.push(task);
+  }
+
+  /** True once `close()` has sent the pending batches. Until then it is false, so those calls can start. */
+  get isClosed(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  /** Lets the calls in flight end, then closes the links. Idempotent: joins a close in progress. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#batches.flush();
+    await Promise.all(this.#closeTasks.map((task) => task()));
+    if (!this.#calls.isIdle) await this.#calls.untilIdle();
+    this.#runner.close();
+    this.#follower?.stop();
+    this.#scheduler.stop();
+    await this.#connections.gone();
+  }
+
+  feed(input: ClientInput, now?: Now): void {
+    this.#runner.feed(input, now);
+  }
+}

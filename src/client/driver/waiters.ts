@@ -1,0 +1,101 @@
+// Waiters: callbacks that receive the result of a call and settle the caller's promise.
+
+import type { CacheError } from "../../base/errors.ts";
+import type { Outcome } from "../../core/messages/values.ts";
+import type { LoadStats } from "../calls/client-stats.ts";
+import type { CallReply } from "../core/contract/state-machine-types.ts";
+import type { Decode } from "../values/value-codec.ts";
+
+export type CallResult = CallReply | CacheError;
+
+/** Receives the result of a call once, unless the call was cancelled. */
+export interface Waiter {
+  /** Exempts the call from load shedding, for callers that limit their own concurrency. @default false */
+  readonly neverShed?: boolean;
+  /** Whether the call is part of a larger, running operation. Such a call may start during `close`. */
+  readonly isSubCall?: boolean;
+  /** @param address For a read: the node that answered. */
+  settle(result: CallResult, address?: string): void;
+  /** Called instead of `settle` when the call is cancelled. */
+  cancelled?(): void;
+}
+
+/** Settles a promise with the reply of one call. */
+export class SingleWaiter implements Waiter {
+  readonly isSubCall: boolean;
+  readonly neverShed: boolean;
+  readonly #resolve: (reply: CallReply) => void;
+  readonly #reject: (error: unknown) => void;
+
+  constructor(
+    resolve: (reply: CallReply) => void,
+    reject: (error: unknown) => void,
+    { isSubCall = false, neverShed = false }: Pick<Waiter, "isSubCall" | "neverShed"> = {},
+  ) {
+    this.isSubCall = isSubCall;
+    this.neverShed = neverShed;
+    this.#resolve = resolve;
+    this.#reject = reject;
+  }
+
+  settle(result: CallResult): void {
+    if (result instanceof Error) this.#reject(result);
+    else this.#resolve(result);
+  }
+}
+
+export interface Reader {
+  readonly stats: LoadStats;
+  readonly decode: Decode;
+}
+
+/** Settles a promise with the decoded value of one `get`. */
+export class ValueWaiter implements Waiter {
+  readonly #resolve: (value: unknown) => void;
+  readonly #reject: (error: unknown) => void;
+  readonly #reader: Reader;
+
+  constructor(resolve: (value: unknown) => void, reject: (error: unknown) => void, reader: Reader) {
+    this.#resolve = resolve;
+    this.#reject = reject;
+    this.#reader = reader;
+  }
+
+  settle(result: CallResult): void {
+    if (result instanceof Error) {
+      this.#reject(result);
+      return;
+    }
+    this.#reader.stats.read(result.kind === "got" && result.found);
+    try {
+      this.#resolve(decodedValue(result, this.#reader.decode));
+    } catch (error) {
+      this.#reject(error);
+    }
+  }
+}
+
+/** Settles a promise with the outcome of one write. */
+export class OutcomeWaiter implements Waiter {
+  readonly #resolve: (outcome: Outcome) => void;
+  readonly #reject: (error: unknown) => void;
+
+  constructor(resolve: (outcome: Outcome) => void, reject: (error: unknown) => void) {
+    this.#resolve = resolve;
+    this.#reject = reject;
+  }
+
+  settle(result: CallResult): void {
+    if (result instanceof Error) this.#reject(result);
+    else this.#resolve(outcomeIn(result));
+  }
+}
+
+/** Decodes the value in a `get` reply. @throws {CacheError} ERR_PROTOCOL for undecodable bytes */
+export function decodedValue(reply: CallReply, decode: Decode): unknown {
+  return reply.kind === "got" && reply.found ? decode(reply.format, reply.value) : undefined;
+}
+
+export function outcomeIn(reply: CallReply): Outcome {
+  return reply.kind === "written" ? reply.outcome : false;
+}

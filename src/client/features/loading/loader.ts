@@ -1,0 +1,186 @@
+// Stampede protection: a value that the cache lacks is loaded once in the whole cluster.
+//
+//   ask a node --> the value is there: return it
+//              \-> this client may load it (a load lease): load it, return it, store it
+//              \-> another client is loading it: ask again until the value is there
+//
+// A stale value is returned immediately and refreshed in the background (`background-refresh.ts`). If the
+// cache does not answer in time, the value is loaded locally and not stored, so the application survives a
+// cache outage.
+//
+// Callers of one key in this process share a fetch (single-flight), under these rules:
+// 1. Each gets its own copy of the value.
+// 2. A caller that joins after the load began must not miss a write made in between. It accepts the loaded
+//    value only if the cache stored the value, which shows that there was no such write. If not, it retries.
+// 3. No caller waits forever for another's load: it retries when the key is written or deleted, and when its
+//    own wait limit has passed.
+
+import { CacheError } from "../../../base/errors.ts";
+import { ABANDONED_REST_MS } from "../../../core/messages/requests.ts";
+import type { Claimed } from "../../core/contract/state-machine-types.ts";
+import { BackgroundRefresh } from "./background-refresh.ts";
+import { claimOnce, claimUntilDecided, waitLimitOf } from "./load-lease.ts";
+import { LoadRunner } from "./load-runner.ts";
+import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
+import { SingleFlight } from "./single-flight.ts";
+
+/** While callers share a load, how often to check for a lost load lease or an exceeded wait limit. */
+const CHECK_MS = 400;
+
+export class Loader {
+  readonly #ports: LoaderPorts;
+  readonly #runner: LoadRunner;
+  /** The fetches in progress that further callers may join, by key. */
+  readonly #flights = new Map<string, SingleFlight>();
+  readonly renewals: BackgroundRefresh;
+
+  constructor(ports: LoaderPorts) {
+    this.#ports = ports;
+    this.#runner = new LoadRunner(ports);
+    this.renewals = new BackgroundRefresh(ports, this.#runner);
+  }
+
+  isFetching(key: string): boolean {
+    return this.#flights.has(key);
+  }
+
+  /**
+   * Returns the value of a key that missed or is expected to miss: from the cache if it is there by now,
+   * otherwise by loading it. Rejects with the error of `load`, or the signal's reason.
+   *
+   * @throws {CacheError} ERR_INVALID_ARGUMENT when called by the load of the same key
+   */
+  async fetch(given: LoadPlan, signal?: AbortSignal): Promise<unknown> {
+    let plan = given;
+    if (this.#runner.stack.includes(plan.key)) throw recursionError();
+    const sinceMs = this.#ports.nowMs();
+    for (;;) {
+      signal?.throwIfAborted();
+      const shared = this.#flights.get(plan.key);
+      const flight = shared ?? this.#newFlight(plan);
+      const joined = flight.join(plan, signal);
+      if (shared === undefined) this.#start(flight, sinceMs + waitLimitOf(plan));
+      else this.#share(flight, plan);
+      const copy = await joined;
+      if (copy === undefined) continue;
+      const loadedMs = this.#ports.nowMs();
+      if (flight.askedMs < sinceMs && !(await flight.isCurrent)) {
+        plan = { ...plan, spentMs: this.#ports.nowMs() - loadedMs };
+        continue;
+      }
+      if (plan.read !== undefined) {
+        this.#ports.stats.read(flight.isHit);
+        if (flight.isHit) plan.onHit?.();
+      }
+      return copy();
+    }
+  }
+
+  #newFlight(plan: LoadPlan): SingleFlight {
+    const flight = new SingleFlight(plan, () => this.#flights.delete(plan.key));
+    this.#flights.set(plan.key, flight);
+    return flight;
+  }
+
+  #start(flight: SingleFlight, untilMs: number): void {
+    this.#run(flight, untilMs).then(
+      (copy) => flight.resolve(copy),
+      (error: unknown) => flight.reject(error),
+    );
+  }
+
+  async #run(flight: SingleFlight, untilMs: number): Promise<Copy> {
+    const { plan, abort } = flight;
+    const onAsking = (): void => {
+      flight.askedMs = this.#ports.nowMs();
+    };
+    const claimant = { signal: abort.signal, untilMs, onAsking };
+    const claimed = await claimUntilDecided(this.#ports, plan, claimant);
+    if (claimed instanceof CacheError) return this.#afterError(flight, claimed);
+    if (claimed === undefined) return this.#loadAlone(flight);
+    const held = this.#ports.copyOf(claimed);
+    if (held === undefined) return this.#loadClaimed(flight, claimed);
+    if (claimed.status !== "fresh") {
+      this.#ports.stats.staleTotal++;
+      this.renewals.served(plan, claimed);
+      return held;
+    }
+    const confirmed = plan.confirm === undefined ? held : await plan.confirm();
+    flight.isHit = confirmed !== undefined;
+    return confirmed ?? this.#loadAlone(flight);
+  }
+
+  async #afterError(flight: SingleFlight, { code }: CacheError): Promise<Copy> {
+    const mayRead = code === "ERR_UNSUPPORTED" || code === "ERR_FORBIDDEN";
+    const read = mayRead ? await flight.plan.read?.() : undefined;
+    flight.isHit = read !== undefined;
+    if (read !== undefined) return read;
+    if (code !== "ERR_UNSUPPORTED") return this.#loadAlone(flight);
+    this.#beginLoad(flight, "lone load");
+    return this.#runner.unclaimed(flight.plan, flight.abort);
+  }
+
+  #loadAlone(flight: SingleFlight): Promise<Copy> {
+    this.#beginLoad(flight, "lone load");
+    this.#ports.stats.aloneTotal++;
+    return this.#runner.alone(flight.plan, flight.abort);
+  }
+
+  async #loadClaimed(flight: SingleFlight, claimed: Claimed): Promise<Copy> {
+    const { plan, abort } = flight;
+    if (abort.signal.aborted) void this.#runner.release(claimed, ABANDONED_REST_MS);
+    this.#beginLoad(flight, "claimed load");
+    const load = this.#runner.claimed(plan, abort, claimed);
+    // The load itself is included, because it outlives a call that is aborted.
+    plan.waitUntil?.(load.finished());
+    // The `load` function may have aborted the signal synchronously, before the listener below is added.
+    if (abort.signal.aborted) load.abandon();
+    abort.signal.addEventListener("abort", load.abandon, { once: true });
+    const { copy, isStored } = await load.result;
+    flight.isCurrent = isStored;
+    return copy;
+  }
+
+  /** Marks the start of the `load` function. @throws the abort reason if no caller is waiting any more */
+  #beginLoad(flight: SingleFlight, phase: SingleFlight["phase"]): void {
+    flight.abort.signal.throwIfAborted();
+    flight.phase = phase;
+    flight.askedMs = this.#ports.nowMs();
+    // Lone loads cannot detect concurrent writes, so assume none. Claimed loads set this field later.
+    flight.isCurrent = phase === "lone load";
+  }
+
+  /** Limits how long a caller waits for a load that another caller started. */
+  #share(flight: SingleFlight, plan: LoadPlan): void {
+    if (flight.sharedUntilMs === undefined) this.#checkLater(flight);
+    // A caller with the same `loadTimeout` as the running load needs no limit: the load times out first.
+    const isLimited = plan.loadTimeoutMs > 0 && plan.loadTimeoutMs === flight.plan.loadTimeoutMs;
+    const untilMs = isLimited ? Number.POSITIVE_INFINITY : this.#ports.nowMs() + waitLimitOf(plan);
+    flight.sharedUntilMs = Math.min(flight.sharedUntilMs ?? untilMs, untilMs);
+  }
+
+  #checkLater(flight: SingleFlight): void {
+    const check = async (): Promise<void> => {
+      if (flight.isDetached) return;
+      const isOverdue = this.#ports.nowMs() >= (flight.sharedUntilMs ?? 0);
+      const isOver =
+        isOverdue || (flight.phase === "claimed load" && (await this.#hasLostLease(flight.plan)));
+      if (flight.isDetached) return;
+      if (isOver) flight.dismissOthers();
+      else this.#checkLater(flight);
+    };
+    this.#ports.later(CHECK_MS, () => void check().catch((error: unknown) => flight.reject(error)));
+  }
+
+  async #hasLostLease(plan: LoadPlan): Promise<boolean> {
+    const claimed = await claimOnce(this.#ports, plan, { isEarly: false, waitMs: 0 });
+    if (claimed instanceof CacheError) return false;
+    if (claimed.status === "yours") void this.#runner.release(claimed, ABANDONED_REST_MS);
+    return claimed.status !== "taken";
+  }
+}
+
+function recursionError(): CacheError {
+  const message = "Deadlock: a loader requests its own key";
+  return new CacheError("ERR_INVALID_ARGUMENT", message, { details: { argument: "load" } });
+}

@@ -1,0 +1,243 @@
+// Read-through caching (`getOrSet`): a read, followed by a load on a miss.
+//
+// Probabilistic early refresh: one reader of a hot value reloads it shortly before it expires, so no caller
+// waits. Each reader decides at random, with a probability that grows as expiry nears and with the load's
+// duration (XFetch: Vattani, Chierichetti and Lowenstein 2015).
+//
+// A caller that expects a miss skips the read and sends a `claim` request, which returns either the value or
+// the right to load it (a load lease).
+
+import { CacheError } from "../../../base/errors.ts";
+import { slotOfKey } from "../../../base/hashing/hash.ts";
+import type { GetReply } from "../../../core/messages/replies.ts";
+import {
+  freshUntil,
+  hasMetadata,
+  isNegativeOrPlaceholder,
+  loadMsOf,
+} from "../../../core/shared/entry-metadata.ts";
+import { unlessAborted } from "../../../io/time/abort-signals.ts";
+import { clearTimeout, setTimeout } from "../../../io/time/real-timers.ts";
+import { LoadStats } from "../../calls/client-stats.ts";
+import { traceFailure } from "../../calls/diagnostics.ts";
+import { encodeKept, type Origin } from "../../calls/encode-with-metadata.ts";
+import type { CallReply, GetOptions } from "../../core/contract/state-machine-types.ts";
+import { closedError } from "../../driver/call-errors.ts";
+import type { ClientDriver } from "../../driver/client-driver.ts";
+import { SingleWaiter } from "../../driver/waiters.ts";
+import type { Decode } from "../../values/value-codec.ts";
+import { Loader } from "./loader.ts";
+import type { Copy, Encoded, LoadedValue, LoadPlan } from "./loader-types.ts";
+import { ReplicaOutages } from "./replica-outages.ts";
+
+interface ReadLimits {
+  readonly signal: AbortSignal | undefined;
+  readonly get: GetOptions;
+  /** Whether the near cache may answer. */
+  readonly isNear: boolean;
+}
+
+/** The number of entries in the table of recently seen expiry times, which is used to predict misses. */
+const EXPIRY_TABLE_SIZE = 4_096;
+
+const ignore = (): void => {};
+const SUB_CALL = Object.freeze({ isSubCall: true });
+/** Error codes that mean the cache did not answer within the caller's timeout. */
+const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
+const NOTHING: Copy = () => undefined;
+
+export class ReadThrough {
+  readonly #driver: ClientDriver;
+  readonly #loader: Loader;
+  readonly #outages: ReplicaOutages;
+  /** When each key's last read value expires, by key hash. Past that time, `getOrSet` skips the read. */
+  #expiriesMs: Float64Array | undefined;
+  readonly stats = new LoadStats();
+  readonly decode: Decode;
+
+  constructor(driver: ClientDriver) {
+    this.#driver = driver;
+    this.decode = driver.options.decode;
+    const { stats } = this;
+    // The loader's requests bypass load shedding: a client whose `claim` is shed would load without a lease.
+    const limits = (timeoutMs = driver.options.timeoutMs) => ({
+      deadlineMs: driver.nowMs() + timeoutMs,
+      neverShed: true,
+      isSubCall: true,
+    });
+    const closing = new AbortController();
+    this.#outages = new ReplicaOutages({
+      nowMs: () => driver.nowMs(),
+      replicasOf: (key) => driver.core.view.preferenceList(slotOfKey(key)).join(),
+      areReplicasMissing(key) {
+        const { view } = driver.core;
+        const replicas = view.preferenceList(slotOfKey(key));
+        const alive = replicas.filter((id) => view.member(id)?.liveness === "alive").length;
+        return (driver.options.read ?? view.defaultRead) === "quorum"
+          ? 2 * alive <= replicas.length
+          : alive === 0;
+      },
+      probe: async (key) => {
+        const { read, timeoutMs } = driver.options;
+        const askedMs = driver.nowMs();
+        try {
+          await driver.call(
+            { kind: "get", key, want: "exists", read },
+            { ...limits(), signal: closing.signal },
+          );
+          return false;
+        } catch (error) {
+          return isOutage(error) && driver.nowMs() - askedMs >= timeoutMs / 2;
+        }
+      },
+    });
+    this.#loader = new Loader({
+      call: async (request, timeoutMs) => {
+        const askedMs = driver.nowMs();
+        const reply = await driver.call(request, limits(timeoutMs)).catch((error: unknown) => {
+          // A node that refuses a claim at once still serves hits.
+          if (request.kind === "claim" && isOutage(error) && driver.nowMs() - askedMs >= timeoutMs! / 2)
+            void this.#outages.suspect(request.key);
+          if (request.kind === "write") traceFailure({ operation: "store", key: request.key }, error);
+          throw error;
+        });
+        if (reply.kind === "claimed") this.#outages.answered(reply.key);
+        if (reply.kind === "claimed" && reply.status === "fresh") this.#recordExpiry(reply.key, reply);
+        return reply;
+      },
+      release: (request) => driver.call(request, limits()).then(ignore, ignore),
+      isReplica(address, key) {
+        const { view } = driver.core;
+        return view.preferenceList(slotOfKey(key)).some((id) => view.member(id)?.address === address);
+      },
+      copyOf: (reply) => this.#copyOf(reply),
+      encode: (loaded, origin) => this.#encode(loaded, origin),
+      nowMs: () => driver.nowMs(),
+      wallMs: driver.wallMs,
+      after: (ms, run) => cancelling(setTimeout(run, ms)),
+      later: (ms, run) => cancelling(setTimeout(run, ms).unref()),
+      stats,
+      inFlight: driver.inFlight,
+    });
+    driver.beforeClose(async () => {
+      closing.abort(closedError());
+      await driver.inFlight.drain();
+      this.#loader.renewals.abort(closedError());
+    });
+  }
+
+  async get(plan: LoadPlan, { signal, get, isNear }: ReadLimits): Promise<unknown> {
+    signal?.throwIfAborted();
+    const { key } = plan;
+    const { options, core, inFlight } = this.#driver;
+    const isQuorum = (options.read ?? core.view.defaultRead) === "quorum";
+    const near = isNear ? this.#driver.near?.get(key) : undefined;
+    const read = () => this.#readValue(plan, get);
+    inFlight.begin();
+    try {
+      if (near === undefined && this.#outages.isDown(key)) {
+        this.stats.read(false);
+        return await this.#loader.fetch({ ...plan, spentMs: plan.timeoutMs }, signal);
+      }
+      if (near === undefined && !isQuorum && this.#expectsMiss(key) && !this.#loader.isFetching(key))
+        return await this.#loader.fetch({ read, ...plan }, signal);
+      const askedMs = near === undefined ? this.#driver.nowMs() : 0;
+      const reply = near ?? (await unlessAborted(this.#read(plan, get), signal));
+      const isFound = !(reply instanceof CacheError) && reply.found;
+      this.stats.read(isFound);
+      if (!isFound) {
+        const tookMs = near === undefined ? this.#driver.nowMs() - askedMs : 0;
+        const missed = { ...plan, spentMs: spentOn(reply, tookMs, plan), ...(isQuorum && { confirm: read }) };
+        return await this.#loader.fetch(missed, signal);
+      }
+      plan.onHit?.();
+      if (this.#isDueToRenew(reply)) this.#loader.renewals.start(plan);
+      return near === undefined ? this.decode(reply.format, reply.value) : near.copy(this.decode);
+    } finally {
+      inFlight.end();
+    }
+  }
+
+  async #readValue(plan: LoadPlan, get: GetOptions): Promise<Copy | undefined> {
+    const reply = await this.#read(plan, get);
+    return reply instanceof CacheError ? undefined : this.#copyOf(reply);
+  }
+
+  #copyOf({ found, format, value }: Pick<GetReply, "found" | "format" | "value">): Copy | undefined {
+    if (!found) return undefined;
+    return isNegativeOrPlaceholder({ format, value }) ? NOTHING : () => this.decode(format, value);
+  }
+
+  #encode(loaded: LoadedValue, origin: Origin): Encoded {
+    const isNothing = loaded.value === undefined;
+    if (isNothing && loaded.emptyMs === 0) return { copy: NOTHING, storable: undefined };
+    const { hashes, core, options } = this.#driver;
+    const plan = isNothing ? { ...loaded, ttlMs: loaded.emptyMs, staleMs: 0 } : loaded;
+    try {
+      const unlimited = { hashes, bytesMax: Number.POSITIVE_INFINITY, useRecords: options.useRecords };
+      const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { isNothing, ...origin });
+      const copy = isNothing ? NOTHING : () => this.decode(format, bytes);
+      const isTooLarge = bytes.length > core.view.valueBytesMax;
+      if (isTooLarge && loaded.isStorable) this.stats.lostTotal++;
+      const storable = loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined;
+      return { copy, storable };
+    } catch (error) {
+      if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") {
+        this.stats.loadErrorsTotal++;
+        throw error;
+      }
+      // The value is too large to encode, so callers get a `structuredClone` of it and it is not cached.
+      this.stats.lostTotal++;
+      return { copy: () => structuredClone(loaded.value), storable: undefined };
+    }
+  }
+
+  #expectsMiss(key: string): boolean {
+    const endsMs = this.#expiriesMs?.[slotOfKey(key) % EXPIRY_TABLE_SIZE] ?? 0;
+    return endsMs <= this.#driver.wallMs();
+  }
+
+  #recordExpiry(key: string, held: Pick<GetReply, "found" | "expiresAt" | "format" | "value">): void {
+    this.#expiriesMs ??= new Float64Array(EXPIRY_TABLE_SIZE);
+    this.#expiriesMs[slotOfKey(key) % EXPIRY_TABLE_SIZE] = held.found
+      ? freshUntil(held) || Number.POSITIVE_INFINITY
+      : 0;
+  }
+
+  /** Reads the key. Returns a cache error instead of throwing it, so that the caller can load the value. */
+  async #read({ key, timeoutMs }: LoadPlan, get: GetOptions): Promise<GetReply | CacheError> {
+    try {
+      const reply = await new Promise<CallReply>((resolve, reject) => {
+        this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, SUB_CALL));
+      });
+      this.#recordExpiry(key, reply as GetReply);
+      this.#outages.answered(key);
+      return reply as GetReply;
+    } catch (error) {
+      if (isOutage(error)) void this.#outages.suspect(key);
+      if (error instanceof CacheError && error.code !== "ERR_FORBIDDEN") return error;
+      throw error;
+    }
+  }
+
+  #isDueToRenew(reply: GetReply): boolean {
+    if (reply.expiresAt === 0 || !hasMetadata(reply.format, reply.value)) return false;
+    const leftMs = freshUntil(reply) - this.#driver.wallMs();
+    return leftMs < -Math.log(Math.random()) * loadMsOf(reply.value);
+  }
+}
+
+/** Whether a key's replicas have not answered. Without any reachable node, calls fail at once anyway. */
+function isOutage(error: unknown): boolean {
+  return error instanceof CacheError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_NO_QUORUM");
+}
+
+/** A read that was answered leaves half of the timeout, because this process may have caused its delay. */
+function spentOn(reply: unknown, tookMs: number, { timeoutMs }: LoadPlan): number {
+  if (!(reply instanceof CacheError)) return Math.min(tookMs, timeoutMs / 2);
+  return NO_ANSWER_CODES.includes(reply.code) ? timeoutMs : tookMs;
+}
+
+function cancelling(timer: NodeJS.Timeout): () => void {
+  return () => clearTimeout(timer);
+}

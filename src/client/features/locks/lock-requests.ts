@@ -1,0 +1,111 @@
+// Translates reads and writes of a lock's state into cache calls. Each write is a compare-and-set with a
+// quorum, or with all replicas if that is the client's write mode.
+
+import { assertNever } from "../../../base/assert.ts";
+import { CacheError } from "../../../base/errors.ts";
+import type { Hashes } from "../../../base/hashing/hash.ts";
+import type { GetReply } from "../../../core/messages/replies.ts";
+import { type Change, VALUE_FORMAT } from "../../../core/messages/values.ts";
+import { LOCK_KEPT_MS, withMetadata } from "../../../core/shared/entry-metadata.ts";
+import { deleteOf } from "../../calls/read-modify-write.ts";
+import type { CallReply, CallRequest } from "../../core/contract/state-machine-types.ts";
+import { decodeValue, encodeValue } from "../../values/value-codec.ts";
+import type { SendLockRequest } from "./lock.ts";
+import type { LockAnswer, LockRequest } from "./lock-machine.ts";
+import { FOREIGN, isLockState, type LockState } from "./lock-state.ts";
+
+/** The size limit of an encoded lock state: far more than the longest list of waiters needs. */
+const STATE_BYTES_MAX = 1_000_000;
+
+/** Returns a function that sends a lock's requests through `call`, and reports errors as answers. */
+export function lockRequestSender(
+  key: string,
+  hashes: Hashes,
+  call: (request: CallRequest) => Promise<CallReply>,
+): SendLockRequest {
+  return async (request) => {
+    try {
+      return answerIn(await call(lockRequest(key, request, hashes)));
+    } catch (error) {
+      // If the queue request fails, the lock's state machine falls back to polling.
+      if (request.kind === "queue") return NO_QUEUE;
+      if (request.kind !== "write" || !isUnsupported(error)) return failure(error);
+    }
+    try {
+      return answerIn(await call(lockRequest(key, request, undefined)));
+    } catch (error) {
+      return failure(error);
+    }
+  };
+}
+
+/** Builds the cache call for a lock request. Omit `hashes` for 0.1.0 nodes, which reject metadata. */
+export function lockRequest(key: string, request: LockRequest, hashes: Hashes | undefined): CallRequest {
+  switch (request.kind) {
+    case "read": {
+      const read = request.from === "first" ? "one" : "quorum";
+      return { kind: "get", key, want: "entry", read, readFrom: "first" };
+    }
+    case "queue": {
+      const { id, arrivedAt, waitMs } = request;
+      return { kind: "queue", key, tag: hashes?.hash32(id) ?? 0, arrivedAt, waitMs };
+    }
+    case "write": {
+      const { state, version } = request;
+      const change = state === undefined ? deleteOf(version) : changeTo(state, version, hashes);
+      return { kind: "write", key, needsQuorum: true, change };
+    }
+    default:
+      return assertNever(request);
+  }
+}
+
+export function answerIn(reply: CallReply): LockAnswer {
+  if (reply.kind === "written") {
+    const { outcome } = reply;
+    return { kind: "written", isStored: outcome !== false, version: Number(outcome === true ? 0 : outcome) };
+  }
+  if (reply.kind === "queued") return { kind: "queued", status: reply.status };
+  if (reply.kind !== "got" || !reply.found) return { kind: "read", held: undefined };
+  return { kind: "read", held: { state: stateIn(reply), version: reply.version } };
+}
+
+function stateIn({ format, value }: GetReply): LockState {
+  try {
+    const state = decodeValue(format, value);
+    return isLockState(state) ? state : FOREIGN;
+  } catch {
+    // Undecodable bytes are not a lock state either.
+    return FOREIGN;
+  }
+}
+
+const NO_QUEUE: LockAnswer = Object.freeze({ kind: "queued", status: "none" });
+
+function failure(error: unknown): LockAnswer {
+  return { kind: "failed", error, isPassing: isPassing(error) };
+}
+
+function isUnsupported(error: unknown): boolean {
+  return error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
+}
+
+function isPassing(error: unknown): boolean {
+  if (!(error instanceof CacheError)) return false;
+  return ["ERR_TIMEOUT", "ERR_UNREACHABLE", "ERR_OVERLOADED", "ERR_NO_QUORUM"].includes(error.code);
+}
+
+function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefined): Change {
+  const { format, bytes } = encodeValue(state, STATE_BYTES_MAX);
+  const condition = ifVersion === 0 ? ("absent" as const) : ("version" as const);
+  const ttlMs = Math.ceil(state.leaseMs + LOCK_KEPT_MS);
+  if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
+  // When passing the lock to a waiter, tag the entry with that waiter's ID. Older clients wait for this tag.
+  const { holder } = state;
+  const tags = state.beat === 0 ? [{ hash: hashes.hash32(holder), text: encoder.encode(holder) }] : [];
+  const value = withMetadata(bytes, format, { staleMs: 0, loadMs: 0, tags, isEvictionExempt: true });
+  const { msgpack } = VALUE_FORMAT;
+  return { type: "set", value, format: msgpack, ttlMs, condition, ifVersion, wantsVersion: true };
+}
+
+const encoder = new TextEncoder();

@@ -1,0 +1,94 @@
+// The distributed locks of one client. When several local callers wait for the same lock, only the first one
+// contacts the cluster, so more waiters cause no more requests. Closing the client releases all its locks.
+
+import { randomUUID } from "node:crypto";
+import { CacheError } from "../../../base/errors.ts";
+import { allowManyListeners } from "../../../io/time/abort-signals.ts";
+import { preciseWallMs } from "../../../io/time/clock.ts";
+import { clearTimeout, setTimeout } from "../../../io/time/real-timers.ts";
+import { TIMER_MS_MAX } from "../../calls/arguments.ts";
+import { PerKeyWaitQueues } from "../../calls/per-key-wait-queues.ts";
+import { closedError } from "../../driver/call-errors.ts";
+import type { ClientDriver } from "../../driver/client-driver.ts";
+import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
+import type { LockMachine, LockParameters } from "./lock-machine.ts";
+import { lockRequestSender } from "./lock-requests.ts";
+
+/** A waiter's arrival time is local time, or cluster time if the two differ by more than this. */
+const CLOCK_ERROR_MS_MAX = 50;
+
+export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
+  readonly name: string;
+  readonly key: string;
+  /** The timeout of each request to the cluster. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export class Locks {
+  readonly #driver: ClientDriver;
+  readonly #queues = new PerKeyWaitQueues();
+  /** The calls that are waiting for, holding or releasing a lock. */
+  readonly #calls = new Set<LockCall>();
+
+  constructor(driver: ClientDriver) {
+    this.#driver = driver;
+    driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
+  }
+
+  askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): SendLockRequest {
+    const driver = this.#driver;
+    return lockRequestSender(key, driver.hashes, (request) => {
+      const waitMs = request.kind === "queue" ? request.waitMs : 0;
+      const sent = request.kind === "write" ? { write: driver.options.write, ...request } : request;
+      return driver.call(sent, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isSubCall: true });
+    });
+  }
+
+  /** Acquires a lock. @throws {CacheError} ERR_LOCKED when it stays held for longer than `plan.waitMs` */
+  take(plan: LockPlan): Promise<Lock> {
+    return new Promise((resolve, reject) => {
+      const { name, signal, leaseMs, waitMs, as } = plan;
+      signal?.throwIfAborted();
+      if (this.#driver.isClosed) throw closedError("no");
+      const { wallMs } = this.#driver;
+      const parameters = { id: randomUUID(), leaseMs, waitMs, as, wallMs, arrivedAt: arrivalTime(wallMs()) };
+      const call = new LockCall(this.askOf(plan), parameters);
+      const leave = (): void => void call.leave();
+      this.#calls.add(call);
+      call.onPhase((phase) => {
+        signal?.removeEventListener("abort", leave);
+        if (phase === "lost" || phase === "over") this.#calls.delete(call);
+        if (phase === "held") resolve(new Lock(name, call));
+        else if (phase === "over" && call.machine.token === 0) reject(this.#refusal(plan, call.machine));
+      });
+      if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", leave);
+      if (waitMs === 0) call.start();
+      else this.#startInTurn(call, plan);
+    });
+  }
+
+  /** Starts the call once no earlier caller in this process is waiting for the lock, or after `waitMs`. */
+  #startInTurn(call: LockCall, { key, waitMs }: LockPlan): void {
+    const ticket = this.#queues.join([key]);
+    const timer = waitMs < TIMER_MS_MAX ? setTimeout(() => call.start(), waitMs) : undefined;
+    call.onPhase(() => {
+      clearTimeout(timer);
+      ticket.leave();
+    });
+    void ticket.turn.then(() => call.start());
+  }
+
+  #refusal({ name, signal }: LockPlan, machine: LockMachine): unknown {
+    if (signal?.aborted === true) return signal.reason;
+    if (machine.isLeft) return closedError("no");
+    const why = machine.isForeign ? ": its key holds a value that is not a lock" : "";
+    const options = { details: { name }, applied: "no" } as const;
+    return machine.error ?? new CacheError("ERR_LOCKED", `The lock is already held${why}`, options);
+  }
+}
+
+function arrivalTime(clusterMs: number): number {
+  const localMs = preciseWallMs();
+  return Math.abs(localMs - clusterMs) <= CLOCK_ERROR_MS_MAX ? localMs : clusterMs;
+}
