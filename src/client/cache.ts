@@ -1,5 +1,5 @@
-// The public `Cache` API and its documentation. Reads are implemented in `cache-reads.ts` and writes in
-// `cache-writes.ts`. Routing, failover and deadlines are in `client-core.ts`.
+// The public `Cache` API and its documentation. Calls on one key are implemented in `calls/`, and the others in
+// `features/`. Routing, failover and deadlines are in `core/`.
 
 import { DEFAULT_TTL_MS } from "../base/default-ttl.ts";
 import { slotOfKey } from "../base/hashing/hash.ts";
@@ -27,29 +27,35 @@ import {
   type WriteOptions,
 } from "./calls/arguments.ts";
 import { CallContext } from "./calls/call-context.ts";
-import type { CacheStats } from "./calls/client-stats.ts";
+import { type CacheStats, ClientStats } from "./calls/client-stats.ts";
 import { type ClusterTopology, topologyOf } from "./calls/cluster-topology.ts";
 import { traceCalls } from "./calls/diagnostics.ts";
 import { collectionMetadata } from "./calls/encode-with-metadata.ts";
+import { resolveKeep } from "./calls/keep-options.ts";
 import { PerKeyWaitQueues } from "./calls/per-key-wait-queues.ts";
 import { ping } from "./calls/ping.ts";
-import { type CacheEntry, CacheReads } from "./calls/single-reads.ts";
-import { CacheWrites, type Counter, type ManyEntries } from "./calls/single-writes.ts";
+import { type CacheEntry, SingleReads } from "./calls/single-reads.ts";
+import { type Counter, SingleWrites } from "./calls/single-writes.ts";
 import type { ClientDriver } from "./driver/client-driver.ts";
+import type { KeepPlan } from "./driver/client-settings.ts";
+import { BulkCalls, type ManyEntries } from "./features/bulk/bulk-calls.ts";
 import { CollectionKey, type CollectionOptions } from "./features/collections/collection-key.ts";
 import { Hash } from "./features/collections/hash.ts";
 import { MemberSet } from "./features/collections/member-set.ts";
 import { SortedSet } from "./features/collections/sorted-set.ts";
 import type { EventStream } from "./features/events/buffered-stream.ts";
 import { type KeyEvent, OpenStreams, type SubscribeOptions } from "./features/events/open-streams.ts";
+import { GetOrSet } from "./features/loading/get-or-set.ts";
 import type { LoadContext } from "./features/loading/loader-types.ts";
-import { type KeepPlan, type LoadOptions, resolveKeep } from "./features/loading/options.ts";
+import type { LoadOptions } from "./features/loading/options.ts";
 import { ReadThrough } from "./features/loading/read-through.ts";
 import { Election } from "./features/locks/election.ts";
 import type { Lock } from "./features/locks/lock.ts";
 import { Locks } from "./features/locks/locks.ts";
 import { resolveCandidate, resolveLock } from "./features/locks/options.ts";
+import { startNearCache } from "./features/near/near-cache-setup.ts";
 import type { Transaction } from "./features/transactions/transaction.ts";
+import { transaction } from "./features/transactions/transaction-call.ts";
 import type { Member } from "./values/collection-value.ts";
 import { encodeField, encodeValue } from "./values/value-codec.ts";
 
@@ -58,6 +64,7 @@ interface View {
   readonly prefix: string;
   readonly keep: KeepPlan;
   readonly isNear: boolean;
+  readonly stats: ClientStats;
   readonly shared: Shared;
 }
 
@@ -102,26 +109,32 @@ export class Cache {
   readonly #driver: ClientDriver;
   /** A custom `close`, set by `createCache` so that closing the cache also stops the node that it started. */
   readonly #close: (() => Promise<void>) | undefined;
-  readonly #readThrough: ReadThrough;
   readonly #shared: Shared;
   readonly #context: CallContext;
-  readonly #reads: CacheReads;
-  readonly #writes: CacheWrites;
+  readonly #reads: SingleReads;
+  readonly #writes: SingleWrites;
+  readonly #bulk: BulkCalls;
+  readonly #getOrSet: GetOrSet;
 
   /** Use `createCache`, {@link connect}, or {@link Cache.view}. */
   constructor(driver: ClientDriver, view?: View, close?: () => Promise<void>) {
     this.#driver = driver;
     this.#close = close;
     const { keep, near } = driver.options;
-    this.#context = new CallContext(driver, view ?? { prefix: "", keep, isNear: near !== undefined });
+    this.#context = new CallContext(
+      driver,
+      view ?? { prefix: "", keep, isNear: near !== undefined, stats: new ClientStats() },
+    );
+    if (this.#context.isNear) startNearCache(driver);
     this.#shared = view?.shared ?? {
-      source: new ReadThrough(driver),
+      source: new ReadThrough(driver, this.#context.stats),
       locks: new Locks(driver),
       transactions: new PerKeyWaitQueues(),
     };
-    this.#readThrough = this.#shared.source;
-    this.#reads = new CacheReads(this.#context, this.#readThrough);
-    this.#writes = new CacheWrites(this.#context, this.#readThrough, this.#shared.transactions);
+    this.#reads = new SingleReads(this.#context);
+    this.#writes = new SingleWrites(this.#context);
+    this.#bulk = new BulkCalls(this.#context, this.#reads, this.#writes);
+    this.#getOrSet = new GetOrSet(this.#context, this.#reads, this.#shared.source);
   }
 
   /**
@@ -206,7 +219,7 @@ export class Cache {
     load: (context: LoadContext<T>) => T | Promise<T>,
     options?: LoadOptions | Ttl,
   ): Promise<T> {
-    return this.#reads.getOrSet(key, load, options);
+    return this.#getOrSet.call(key, load, options);
   }
 
   /**
@@ -239,8 +252,8 @@ export class Cache {
     const keep = resolveKeep(given, this.#context.keep);
     const { near: isNear = this.#context.isNear } = given;
     if (typeof isNear !== "boolean") throw invalidArgument("near", "true or false", isNear);
-    if (isNear) this.#driver.startNear();
-    return new Cache(this.#driver, { prefix: checkPrefix(name), keep, isNear, shared: this.#shared });
+    const { stats } = this.#context;
+    return new Cache(this.#driver, { prefix: checkPrefix(name), keep, isNear, stats, shared: this.#shared });
   }
 
   /**
@@ -253,7 +266,7 @@ export class Cache {
    * ```
    */
   stats(): CacheStats {
-    return this.#readThrough.stats.snapshot(this.#driver.near?.stats, this.#driver.core.troubleCounts);
+    return this.#context.stats.snapshot(this.#driver.near?.stats, this.#driver.core.troubleCounts);
   }
 
   /**
@@ -375,7 +388,11 @@ export class Cache {
    * ```
    */
   transaction<T>(run: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    return this.#writes.transaction(run, options);
+    return transaction(
+      { context: this.#context, writes: this.#writes, queues: this.#shared.transactions },
+      run,
+      options,
+    );
   }
 
   /**
@@ -430,7 +447,7 @@ export class Cache {
    * ```
    */
   getMany<T = unknown>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
-    return this.#reads.getMany(keys, options);
+    return this.#bulk.getMany(keys, options);
   }
 
   /**
@@ -445,7 +462,7 @@ export class Cache {
    * ```
    */
   setMany(entries: ManyEntries, options?: SetManyOptions | Ttl): Promise<void> {
-    return this.#writes.setMany(entries, options);
+    return this.#bulk.setMany(entries, options);
   }
 
   /**
@@ -458,7 +475,7 @@ export class Cache {
    * ```
    */
   deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<number> {
-    return this.#writes.deleteMany(keys, options);
+    return this.#bulk.deleteMany(keys, options);
   }
 
   /**
@@ -471,7 +488,7 @@ export class Cache {
    * ```
    */
   keys(options?: KeysOptions): AsyncGenerator<string, void, undefined> {
-    return this.#reads.keys(options);
+    return this.#bulk.keys(options);
   }
 
   /**
@@ -484,7 +501,7 @@ export class Cache {
    * ```
    */
   clear(options?: CallOptions): Promise<void> {
-    return this.#writes.clear(options);
+    return this.#bulk.clear(options);
   }
 
   /**
@@ -496,7 +513,7 @@ export class Cache {
    * ```
    */
   size(options?: CallOptions): Promise<number> {
-    return this.#reads.size(options);
+    return this.#bulk.size(options);
   }
 
   /**
@@ -567,7 +584,7 @@ export class Cache {
     if (onGap !== undefined && typeof onGap !== "function")
       throw invalidArgument("onGap", "a function", onGap);
     return this.#streams().open({ type: "channel", name }, given, ({ type, format, payload }) => {
-      if (type !== "gap") return this.#readThrough.decode(format, payload) as T;
+      if (type !== "gap") return this.#context.decode(format, payload) as T;
       onGap?.();
       return undefined;
     });
@@ -653,7 +670,7 @@ export class Cache {
       read: (select, given) => this.#reads.read(key, select.length > bytesMax() ? "value" : select, given),
       wallMs: this.#driver.wallMs,
       write: (edit, given) => this.#writes.write(name, edit, given),
-      decode: this.#readThrough.decode,
+      decode: this.#context.decode,
       encode: (value) => encodeField(value, bytesMax()),
       bytesMax,
     });

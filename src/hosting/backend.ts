@@ -1,10 +1,7 @@
 // The interface between `createCache` and its backends: a remote cluster, an embedded node, or a local cache.
 
-import {
-  type CacheOptions,
-  type ResolvedClientOptions,
-  resolveClientOptions,
-} from "../client/calls/options.ts";
+import { type CacheOptions, resolveClientOptions } from "../client/calls/options.ts";
+import type { ResolvedClientOptions } from "../client/driver/client-settings.ts";
 import type { Dial } from "../client/driver/connections.ts";
 import type { RunningServer } from "../server/node.ts";
 import type { NodeOptions } from "../server/options.ts";

@@ -6,11 +6,12 @@ import type { Want } from "../../core/messages/requests.ts";
 import { nextTurn } from "../../io/time/real-timers.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
-import type { BulkLimits } from "../features/bulk/bulk-concurrency.ts";
-import type { KeepPlan } from "../features/loading/options.ts";
-import type { NearGetOptions } from "../features/near/near-cache.ts";
+import type { KeepPlan } from "../driver/client-settings.ts";
+import type { NearGetOptions } from "../driver/near-layer.ts";
+import type { Decode } from "../values/value-codec.ts";
 import type { Caller } from "./acl-checks.ts";
 import { type CallOptions, checkKey, checkKeys, type ReadOptions } from "./arguments.ts";
+import type { ClientStats } from "./client-stats.ts";
 import type { FailedCall } from "./failed-calls.ts";
 
 export class CallContext {
@@ -20,15 +21,20 @@ export class CallContext {
   readonly keep: KeepPlan;
   /** Whether reads use the near cache. */
   readonly isNear: boolean;
+  /** The counters of the client, which its views share. */
+  readonly stats: ClientStats;
+  readonly decode: Decode;
 
   constructor(
     driver: ClientDriver,
-    { prefix, keep, isNear }: Pick<CallContext, "prefix" | "keep" | "isNear">,
+    { prefix, keep, isNear, stats }: Pick<CallContext, "prefix" | "keep" | "isNear" | "stats">,
   ) {
     this.driver = driver;
     this.prefix = prefix;
     this.keep = keep;
     this.isNear = isNear;
+    this.stats = stats;
+    this.decode = driver.options.decode;
   }
 
   /** Validates the key and prepends `prefix`. @throws {CacheError} ERR_INVALID_ARGUMENT */
@@ -52,15 +58,6 @@ export class CallContext {
 
   limits(given: CallOptions): CallLimits {
     return { deadlineMs: this.driver.nowMs() + this.timeoutOf(given), signal: given.signal };
-  }
-
-  bulkLimits({ timeout, signal }: CallOptions): BulkLimits {
-    const { timeoutMs, isTimeoutGiven } = this.driver.options;
-    return {
-      timeoutMs: timeout ?? timeoutMs,
-      isTotalTimeout: timeout !== undefined || isTimeoutGiven,
-      signal,
-    };
   }
 
   timeoutOf({ timeout }: CallOptions): number {

@@ -1,6 +1,7 @@
 // A client's read and load statistics.
 
 import type { TroubleCounts } from "../core/contract/state-machine-types.ts";
+import type { NearStats } from "../driver/near-layer.ts";
 
 /** Counters of one client since it connected, and its hit ratio. */
 export interface CacheStats {
@@ -31,16 +32,10 @@ export interface CacheStats {
   readonly near: NearStats;
 }
 
-export interface NearStats {
-  readonly hits: number;
-  readonly entries: number;
-  readonly bytes: number;
-}
-
 const NO_NEAR: NearStats = Object.freeze({ hits: 0, entries: 0, bytes: 0 });
 const NO_TROUBLE: Readonly<TroubleCounts> = Object.freeze({ retries: 0, failovers: 0, timeouts: 0 });
 
-export class LoadStats {
+export class ClientStats {
   #hits = 0;
   #misses = 0;
   staleTotal = 0;

@@ -2,8 +2,9 @@
 
 import type { Hashes } from "../../base/hashing/hash.ts";
 import { type Metadata, withMetadata } from "../../core/shared/entry-metadata.ts";
-import { checkTagCount, type KeepPlan, NO_KEEP } from "../features/loading/options.ts";
+import type { KeepPlan } from "../driver/client-settings.ts";
 import { type EncodedValue, encodeValue } from "../values/value-codec.ts";
+import { checkTagCount, NO_KEEP } from "./keep-options.ts";
 
 const encoder = new TextEncoder();
 

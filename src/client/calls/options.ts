@@ -7,8 +7,6 @@ import { type ClusterUrl, parseClusterUrl } from "../../base/connection/cluster-
 import { CacheError, invalidOption } from "../../base/errors.ts";
 import { shortenName } from "../../base/text/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../../base/text/units.ts";
-import type { GetReply } from "../../core/messages/replies.ts";
-import type { Want } from "../../core/messages/requests.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
 import { CALL_TIMEOUT_MS } from "../../core/shared/failover-timing.ts";
 import type { TlsOptions } from "../../io/links/link.ts";
@@ -16,11 +14,11 @@ import { SECRETS_MAX, type SecretList } from "../../io/security/auth-proofs.ts";
 import { isPem } from "../../io/security/pem.ts";
 import { requireChannelBinding } from "../../io/security/tls-channel-binding.ts";
 import { READ_FROM, type ReadFrom } from "../core/contract/state-machine-types.ts";
-import { type KeepPlan, NO_KEEP, resolveKeep, type WaitUntil } from "../features/loading/options.ts";
-import type { NearOptions } from "../features/near/near-cache.ts";
+import type { KeepPlan, NearOptions, ResolvedClientOptions, WaitUntil } from "../driver/client-settings.ts";
 import { decodeWithBuffers } from "../values/decode-as-buffers.ts";
-import { type Decode, decodeValue } from "../values/value-codec.ts";
+import { decodeValue } from "../values/value-codec.ts";
 import { type KeepOptions, TIMER_MS_MAX, type Ttl, unknownOptionText } from "./arguments.ts";
+import { NO_KEEP, resolveKeep } from "./keep-options.ts";
 
 /** Options of {@link connect}. All have defaults. */
 export interface CacheOptions extends KeepOptions {
@@ -113,43 +111,6 @@ export type ClientSecret = string | readonly string[] | (() => string | readonly
 export interface ConnectTarget extends CacheOptions {
   /** `host:port` of some nodes; the others are discovered from them. The default port is 7400. */
   readonly seeds: string | readonly string[];
-}
-
-/** {@link CacheOptions} after validation, with all defaults filled in. */
-export interface ResolvedClientOptions {
-  readonly seeds: readonly string[];
-  readonly timeoutMs: number;
-  /** Whether the application set `timeout` explicitly. */
-  readonly isTimeoutGiven: boolean;
-  readonly connectTimeoutMs: number;
-  /** Returns the secrets to offer (several during a rotation). A function, so logged options hide them. */
-  readonly secrets: () => SecretList;
-  /** The user to authenticate as; "" to use the cluster's shared secret. */
-  readonly user: string;
-  readonly tls: TlsOptions | undefined;
-  readonly write: WriteMode | undefined;
-  readonly read: ReadMode | undefined;
-  readonly readFrom: ReadFrom;
-  /** The zone (such as a rack) in which this client runs; "" for none. */
-  readonly zone: string;
-  /** Set if this client belongs to a node that runs in the same process. */
-  readonly ownNode?: OwnNode;
-  readonly cluster: string;
-  readonly isUnref: boolean;
-  readonly isLazy: boolean;
-  readonly decode: Decode;
-  readonly useRecords: boolean;
-  /** The default storage options of writes: `ttl`, `staleFor`, `tags` and `pinned`. */
-  readonly keep: KeepPlan;
-  readonly near: NearOptions | undefined;
-  readonly waitUntil: WaitUntil | undefined;
-}
-
-/** A node in the client's process. */
-export interface OwnNode {
-  readonly address: string;
-  /** Reads the key from this node's store; `undefined` if the node is not an up-to-date replica of it. */
-  read(key: string, want: Want): GetReply | undefined;
 }
 
 /** Longer than a call's timeout, because nodes may still be starting when their clients connect. */

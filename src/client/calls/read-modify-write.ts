@@ -16,8 +16,9 @@ import {
 import { bareValue, freshUntil } from "../../core/shared/entry-metadata.ts";
 import { sleep } from "../../io/time/real-timers.ts";
 import { amended } from "../driver/call-errors.ts";
-import { checkTagCount, type KeepPlan } from "../features/loading/options.ts";
+import type { KeepPlan } from "../driver/client-settings.ts";
 import type { KeepOptions } from "./arguments.ts";
+import { checkTagCount } from "./keep-options.ts";
 
 /** How many compare-and-set attempts are made without a pause. Later attempts back off. */
 const ROUNDS_WITHOUT_BACKOFF = 3;

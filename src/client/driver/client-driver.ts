@@ -1,5 +1,5 @@
 // The entry point of every call of a client: passes the call through the near cache and load shedding, and
-// starts it in the client's state machine (the core). Also closes the client. The files in driver/ run the
+// starts it in the client's state machine (the core). Also closes the client. The files beside it run the
 // core, batch reads, deliver results and make the first connection.
 
 import { randomInt } from "node:crypto";
@@ -13,7 +13,6 @@ import { dialLink } from "../../io/links/link-dial.ts";
 import { allowManyListeners } from "../../io/time/abort-signals.ts";
 import { fastMonotonicMs, readNow, wallMs } from "../../io/time/clock.ts";
 import { TickScheduler } from "../../io/time/tick-scheduler.ts";
-import { NEAR_DEFAULTS, type ResolvedClientOptions } from "../calls/options.ts";
 import { ClientCore } from "../core/client-core.ts";
 import type {
   CallReply,
@@ -22,18 +21,16 @@ import type {
   GetOptions,
 } from "../core/contract/state-machine-types.ts";
 import { scopeOf } from "../core/requests/call.ts";
-import type { StartGate } from "../features/events/start-gate.ts";
-import type { InvalidationPoller } from "../features/near/invalidation-poller.ts";
-import type { NearCache } from "../features/near/near-cache.ts";
-import { startNearCache } from "../features/near/near-cache-setup.ts";
 import { Batches, type ClientGets } from "./batches.ts";
 import { closedError } from "./call-errors.ts";
+import type { ResolvedClientOptions } from "./client-settings.ts";
 import { Connections, type Dial } from "./connections.ts";
-import { CoreRunner } from "./core-runner.ts";
+import { CoreRunner, type InputGate } from "./core-runner.ts";
 import { connectError, FirstConnection } from "./first-connection.ts";
 import { InFlightWork } from "./in-flight-work.ts";
 import type { IncrementRequest } from "./increment-coalescer.ts";
 import { distancesFrom } from "./member-distance.ts";
+import type { NearLayer } from "./near-layer.ts";
 import { PendingCalls } from "./pending-calls.ts";
 import { SingleWaiter, type Waiter } from "./waiters.ts";
 
@@ -59,8 +56,8 @@ export class ClientDriver {
   readonly #runner: CoreRunner;
   readonly #batches: Batches;
   readonly #scheduler: TickScheduler;
-  #near: NearCache | undefined;
-  #follower: InvalidationPoller | undefined;
+  #near: NearLayer | undefined;
+  #stopNear: (() => void) | undefined;
   readonly #closeTasks: (() => Promise<unknown>)[] = [];
   #closing: Promise<void> | undefined;
 
@@ -98,28 +95,20 @@ export class ClientDriver {
     this.#runner = runner;
     this.#batches = batches;
     this.#scheduler = scheduler;
-    if (options.near !== undefined) this.startNear();
   }
 
   /** The near cache; `undefined` until the client or one of its views has asked for it. */
-  get near(): NearCache | undefined {
+  get near(): NearLayer | undefined {
     return this.#near;
   }
 
-  /** Starts the near cache, which the client and its views share. Does nothing if it runs already. */
-  startNear(): void {
-    if (this.#near !== undefined || this.isClosed) return;
+  /** Passes all later calls through a near cache. `close` calls `stop`. */
+  useNear(near: NearLayer, stop: () => void): void {
     this.#batches.flush();
-    const { near, follower } = startNearCache(this.options.near ?? NEAR_DEFAULTS, {
-      core: this.core,
-      hashes: this.hashes,
-      wallMs: this.wallMs,
-      call: (...call) => void this.start(...call),
-    });
     // The near cache has not seen the calls in flight begin, so any of them may change any key.
     this.#calls.afterEachInFlight(() => near.clear());
     this.#near = near;
-    this.#follower = follower;
+    this.#stopNear = stop;
   }
 
   /** The cluster's wall time. */
@@ -265,8 +254,8 @@ export class ClientDriver {
     };
   }
 
-  /** Installs the `StartGate`, which delays calls while a `watch` or `subscribe` is starting. */
-  useGate(gate: StartGate): void {
+  /** Installs the gate that delays calls while a `watch` or `subscribe` is starting. */
+  useGate(gate: InputGate): void {
     this.#runner.gate = gate;
   }
 
@@ -291,7 +280,7 @@ export class ClientDriver {
     await Promise.all(this.#closeTasks.map((task) => task()));
     if (!this.#calls.isIdle) await this.#calls.untilIdle();
     this.#runner.close();
-    this.#follower?.stop();
+    this.#stopNear?.();
     this.#scheduler.stop();
     await this.#connections.gone();
   }

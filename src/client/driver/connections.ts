@@ -14,9 +14,9 @@ import { refusalDelayMs } from "../../io/links/link-dial.ts";
 import type { SecretList } from "../../io/security/auth-proofs.ts";
 import { queueMicrotask, sleep } from "../../io/time/real-timers.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
-import type { ResolvedClientOptions } from "../calls/options.ts";
 import type { ClientInput } from "../core/contract/state-machine-types.ts";
 import { CLIENT_TIMING } from "../core/contract/timeouts-and-limits.ts";
+import type { ResolvedClientOptions } from "./client-settings.ts";
 
 /** Opens a connection to a node. Tests replace it with a fake. */
 export type Dial = (options: DialOptions) => Promise<Link>;

@@ -15,7 +15,6 @@ import { readNow } from "../../io/time/clock.ts";
 import type { TickScheduler } from "../../io/time/tick-scheduler.ts";
 import type { ClientCore } from "../core/client-core.ts";
 import type { ClientEffect, ClientInput } from "../core/contract/state-machine-types.ts";
-import type { StartGate } from "../features/events/start-gate.ts";
 import type { Connections } from "./connections.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";
@@ -27,6 +26,11 @@ const LATE_MS_MAX = 50;
 /** So long a gap between two inputs of one event loop turn means that the application blocked the loop. */
 const BLOCKED_MS = 5;
 
+export interface InputGate {
+  /** Whether the gate keeps the input. It feeds it again later. */
+  holds(input: ClientInput, nowMs: number): boolean;
+}
+
 export interface CoreRunnerPorts {
   readonly connections: Connections;
   readonly scheduler: TickScheduler;
@@ -36,7 +40,7 @@ export interface CoreRunnerPorts {
 
 export class CoreRunner {
   /** Delays calls so that a starting `watch` or `subscribe` sees their events. Set on first use of either. */
-  gate: StartGate | undefined;
+  gate: InputGate | undefined;
   readonly #core: ClientCore;
   readonly #ports: CoreRunnerPorts;
   readonly #inputs: ClientInput[] = [];

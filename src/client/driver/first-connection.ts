@@ -5,11 +5,11 @@ import { adviceForProgram, START_ADVICE } from "../../base/connection/connection
 import { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
-import type { ResolvedClientOptions } from "../calls/options.ts";
 import type { ClientCore } from "../core/client-core.ts";
 import { NO_ANSWER_YET } from "../core/links/connection-pool.ts";
 import { describeFailures } from "../core/requests/call.ts";
 import { amended } from "./call-errors.ts";
+import type { ResolvedClientOptions } from "./client-settings.ts";
 
 export interface FirstConnectionPorts {
   /** Runs the timers of the client's state machine, which makes it start connecting. */

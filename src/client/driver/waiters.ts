@@ -2,7 +2,6 @@
 
 import type { CacheError } from "../../base/errors.ts";
 import type { Outcome } from "../../core/messages/values.ts";
-import type { LoadStats } from "../calls/client-stats.ts";
 import type { CallReply } from "../core/contract/state-machine-types.ts";
 import type { Decode } from "../values/value-codec.ts";
 
@@ -45,7 +44,7 @@ export class SingleWaiter implements Waiter {
 }
 
 export interface Reader {
-  readonly stats: LoadStats;
+  readonly stats: { read(isFound: boolean): void };
   readonly decode: Decode;
 }
 

@@ -2,7 +2,7 @@
 
 import type { ClaimReply } from "../../../core/messages/replies.ts";
 import type { ValueFormat } from "../../../core/messages/values.ts";
-import type { LoadStats } from "../../calls/client-stats.ts";
+import type { ClientStats } from "../../calls/client-stats.ts";
 import type { CallReply, CallRequest } from "../../core/contract/state-machine-types.ts";
 import type { InFlightWork } from "../../driver/in-flight-work.ts";
 
@@ -85,6 +85,6 @@ export interface LoaderPorts {
   after(ms: number, run: () => void): () => void;
   /** Like `after`, but the timer does not keep the process alive. */
   later(ms: number, run: () => void): () => void;
-  readonly stats: LoadStats;
+  readonly stats: ClientStats;
   readonly inFlight: InFlightWork;
 }

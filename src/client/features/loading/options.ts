@@ -1,19 +1,16 @@
-// The options for loading and tagging values, and their validation.
+// The options of `getOrSet`, and their validation.
 
 import { CacheError } from "../../../base/errors.ts";
 import { shareAcrossCopies } from "../../../base/shared-class.ts";
-import { parseDurationMs } from "../../../base/text/units.ts";
-import { TAG_BYTES_MAX, TAGS_MAX } from "../../../core/shared/entry-metadata.ts";
-import { hasUtf8LengthWithin } from "../../../wire/field-codecs.ts";
 import {
   type CallOptions,
   checkDuration,
-  checkLifetime,
   invalidArgument,
   type KeepOptions,
   type Ttl,
 } from "../../calls/arguments.ts";
-import { isWellFormed } from "../../values/validate-value.ts";
+import { checkPeriod, millisecondsOf, resolveKeep } from "../../calls/keep-options.ts";
+import type { KeepPlan, WaitUntil } from "../../driver/client-settings.ts";
 import type { LoadedValue } from "./loader-types.ts";
 
 /** Options of {@link Cache.getOrSet}. */
@@ -41,46 +38,6 @@ export interface LoadOptions extends KeepOptions, CallOptions {
   readonly waitUntil?: WaitUntil | undefined;
 }
 
-/** Keeps a serverless function running until the promise resolves. The promise never rejects. */
-export type WaitUntil = (work: Promise<void>) => unknown;
-
-export interface KeepPlan {
-  /** The time to live; 0 for no expiry. */
-  readonly ttlMs: number;
-  readonly staleMs: number;
-  readonly tags: readonly string[];
-  readonly isPinned: boolean;
-}
-
-const NO_TAGS: readonly string[] = Object.freeze([]);
-
-/**
- * Merges options with their defaults. Tags are added to the default tags.
- *
- * @throws {CacheError} ERR_INVALID_ARGUMENT
- */
-export function resolveKeep({ ttl, staleFor, tags, pinned }: KeepOptions, defaults: KeepPlan): KeepPlan {
-  if (pinned !== undefined && typeof pinned !== "boolean")
-    throw invalidArgument("pinned", "true or false", pinned);
-  return {
-    isPinned: pinned ?? defaults.isPinned,
-    ttlMs: ttl === undefined ? defaults.ttlMs : checkLifetime(ttl),
-    staleMs: staleFor === undefined ? defaults.staleMs : checkPeriod("staleFor", staleFor),
-    tags: tags === undefined ? defaults.tags : [...new Set([...defaults.tags, ...checkTags(tags)])],
-  };
-}
-
-/** Validates a duration for which 0 means "not at all". */
-function checkPeriod(name: string, period: Ttl): number {
-  return millisecondsOf(period) === 0 ? 0 : checkDuration(name, period);
-}
-
-function millisecondsOf(period: Ttl | undefined): number | undefined {
-  return typeof period === "string" ? parseDurationMs(period) : period;
-}
-
-export const NO_KEEP: KeepPlan = Object.freeze({ ttlMs: 0, staleMs: 0, tags: NO_TAGS, isPinned: false });
-
 /** Resolves the options of a `getOrSet` call. @throws {CacheError} ERR_INVALID_ARGUMENT */
 export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
   const keep = resolveKeep(given, defaults);
@@ -93,24 +50,6 @@ export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
     loadTimeoutMs: given.loadTimeout === undefined ? 0 : checkDuration("loadTimeout", given.loadTimeout),
     complete: (result: unknown) => completeLoaded(result, keep, emptyMs),
   };
-}
-
-/** Validates one tag or a list of tags. @throws {CacheError} ERR_INVALID_ARGUMENT naming the index */
-export function checkTags(tags: unknown): readonly string[] {
-  const list: readonly unknown[] =
-    typeof tags === "string" ? [tags] : Array.isArray(tags) ? tags : [undefined];
-  for (const [index, tag] of list.entries()) {
-    const isGood =
-      typeof tag === "string" && tag !== "" && hasUtf8LengthWithin(tag, TAG_BYTES_MAX) && isWellFormed(tag);
-    if (!isGood)
-      throw invalidArgument(`tags[${index}]`, `a string of 1 to ${TAG_BYTES_MAX} bytes in UTF-8`, tag);
-  }
-  return list as readonly string[];
-}
-
-/** @throws {CacheError} ERR_INVALID_ARGUMENT when a value has more than `TAGS_MAX` tags */
-export function checkTagCount(tags: readonly unknown[]): void {
-  if (tags.length > TAGS_MAX) throw invalidArgument("tags", `at most ${TAGS_MAX} tags`, tags.length);
 }
 
 /** A value with options of its own: see {@link loaded}. */

@@ -18,7 +18,7 @@ import {
 } from "../../../core/shared/entry-metadata.ts";
 import { unlessAborted } from "../../../io/time/abort-signals.ts";
 import { clearTimeout, setTimeout } from "../../../io/time/real-timers.ts";
-import { LoadStats } from "../../calls/client-stats.ts";
+import type { ClientStats } from "../../calls/client-stats.ts";
 import { traceFailure } from "../../calls/diagnostics.ts";
 import { encodeKept, type Origin } from "../../calls/encode-with-metadata.ts";
 import type { CallReply, GetOptions } from "../../core/contract/state-machine-types.ts";
@@ -52,13 +52,13 @@ export class ReadThrough {
   readonly #outages: ReplicaOutages;
   /** When each key's last read value expires, by key hash. Past that time, `getOrSet` skips the read. */
   #expiriesMs: Float64Array | undefined;
-  readonly stats = new LoadStats();
-  readonly decode: Decode;
+  readonly #stats: ClientStats;
+  readonly #decode: Decode;
 
-  constructor(driver: ClientDriver) {
+  constructor(driver: ClientDriver, stats: ClientStats) {
     this.#driver = driver;
-    this.decode = driver.options.decode;
-    const { stats } = this;
+    this.#decode = driver.options.decode;
+    this.#stats = stats;
     // The loader's requests bypass load shedding: a client whose `claim` is shed would load without a lease.
     const limits = (timeoutMs = driver.options.timeoutMs) => ({
       deadlineMs: driver.nowMs() + timeoutMs,
@@ -136,7 +136,7 @@ export class ReadThrough {
     inFlight.begin();
     try {
       if (near === undefined && this.#outages.isDown(key)) {
-        this.stats.read(false);
+        this.#stats.read(false);
         return await this.#loader.fetch({ ...plan, spentMs: plan.timeoutMs }, signal);
       }
       if (near === undefined && !isQuorum && this.#expectsMiss(key) && !this.#loader.isFetching(key))
@@ -144,7 +144,7 @@ export class ReadThrough {
       const askedMs = near === undefined ? this.#driver.nowMs() : 0;
       const reply = near ?? (await unlessAborted(this.#read(plan, get), signal));
       const isFound = !(reply instanceof CacheError) && reply.found;
-      this.stats.read(isFound);
+      this.#stats.read(isFound);
       if (!isFound) {
         const tookMs = near === undefined ? this.#driver.nowMs() - askedMs : 0;
         const missed = { ...plan, spentMs: spentOn(reply, tookMs, plan), ...(isQuorum && { confirm: read }) };
@@ -152,7 +152,7 @@ export class ReadThrough {
       }
       plan.onHit?.();
       if (this.#isDueToRenew(reply)) this.#loader.renewals.start(plan);
-      return near === undefined ? this.decode(reply.format, reply.value) : near.copy(this.decode);
+      return near === undefined ? this.#decode(reply.format, reply.value) : near.copy(this.#decode);
     } finally {
       inFlight.end();
     }
@@ -165,7 +165,7 @@ export class ReadThrough {
 
   #copyOf({ found, format, value }: Pick<GetReply, "found" | "format" | "value">): Copy | undefined {
     if (!found) return undefined;
-    return isNegativeOrPlaceholder({ format, value }) ? NOTHING : () => this.decode(format, value);
+    return isNegativeOrPlaceholder({ format, value }) ? NOTHING : () => this.#decode(format, value);
   }
 
   #encode(loaded: LoadedValue, origin: Origin): Encoded {
@@ -176,18 +176,18 @@ export class ReadThrough {
     try {
       const unlimited = { hashes, bytesMax: Number.POSITIVE_INFINITY, useRecords: options.useRecords };
       const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { isNothing, ...origin });
-      const copy = isNothing ? NOTHING : () => this.decode(format, bytes);
+      const copy = isNothing ? NOTHING : () => this.#decode(format, bytes);
       const isTooLarge = bytes.length > core.view.valueBytesMax;
-      if (isTooLarge && loaded.isStorable) this.stats.lostTotal++;
+      if (isTooLarge && loaded.isStorable) this.#stats.lostTotal++;
       const storable = loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined;
       return { copy, storable };
     } catch (error) {
       if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") {
-        this.stats.loadErrorsTotal++;
+        this.#stats.loadErrorsTotal++;
         throw error;
       }
       // The value is too large to encode, so callers get a `structuredClone` of it and it is not cached.
-      this.stats.lostTotal++;
+      this.#stats.lostTotal++;
       return { copy: () => structuredClone(loaded.value), storable: undefined };
     }
   }

@@ -1,28 +1,21 @@
 // Creates a client's near (in-process) cache, and starts polling the nodes for keys that have changed.
 
-import { type Hashes, slotOfKey } from "../../../base/hashing/hash.ts";
+import { slotOfKey } from "../../../base/hashing/hash.ts";
 import { fastMonotonicMs, monotonicMs } from "../../../io/time/clock.ts";
-import type { ClientCore } from "../../core/client-core.ts";
-import { InvalidationPoller, type InvalidationPollerPorts } from "./invalidation-poller.ts";
-import { NearCache, type NearOptions } from "./near-cache.ts";
+import { NEAR_DEFAULTS } from "../../calls/options.ts";
+import type { ClientDriver } from "../../driver/client-driver.ts";
+import { InvalidationPoller } from "./invalidation-poller.ts";
+import { NearCache } from "./near-cache.ts";
 
-export interface NearWiring {
-  readonly core: ClientCore;
-  readonly hashes: Hashes;
-  readonly call: InvalidationPollerPorts["call"];
-  /** The cluster's wall time. */
-  wallMs(): number;
-}
-
-/** Returns a near (in-process) cache and its running invalidation poller, which the caller must stop. */
-export function startNearCache(
-  options: NearOptions,
-  { core, hashes, call, wallMs }: NearWiring,
-): { readonly near: NearCache; readonly follower: InvalidationPoller } {
+/** Starts the near cache, which a client and its views share. Does nothing if it runs already. */
+export function startNearCache(driver: ClientDriver): void {
+  if (driver.near !== undefined || driver.isClosed) return;
+  const { core, hashes, wallMs } = driver;
+  const options = driver.options.near ?? NEAR_DEFAULTS;
   const follower = new InvalidationPoller(options.staleMs, {
     nowMs: monotonicMs,
     ringId: () => core.view.ringId,
-    call,
+    call: (...call) => void driver.start(...call),
     wasUsed: () => near.wasUsed(),
     takeUsed: () => near.takeUsed(),
     changed: (...changes) => near.changed(...changes),
@@ -36,5 +29,5 @@ export function startNearCache(
     untilMs: (atMs) => monotonicMs() + atMs - wallMs(),
   });
   follower.start();
-  return { near, follower };
+  driver.useNear(near, () => follower.stop());
 }

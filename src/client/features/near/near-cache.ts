@@ -17,8 +17,9 @@ import { PackedKeys } from "../../../core/eviction/packed-keys.ts";
 import type { GetReply, InvalidatedNames } from "../../../core/messages/replies.ts";
 import { REQUEST_KINDS } from "../../../core/requests/request-kinds.ts";
 import { freshUntil } from "../../../core/shared/entry-metadata.ts";
-import type { NearStats } from "../../calls/client-stats.ts";
-import type { CallRequest, GetOptions } from "../../core/contract/state-machine-types.ts";
+import type { CallRequest } from "../../core/contract/state-machine-types.ts";
+import type { NearOptions } from "../../driver/client-settings.ts";
+import type { NearGetOptions, NearHit, NearLayer, NearStats } from "../../driver/near-layer.ts";
 import type { CallResult, Waiter } from "../../driver/waiters.ts";
 import { type Decode, decodeValue } from "../../values/value-codec.ts";
 import type { ChangeLogCursors, Source } from "./change-log-cursors.ts";
@@ -45,28 +46,12 @@ const SEEN_MAX = 65_536;
 /** The most keys whose last read or write time is tracked. At the limit, the older half is dropped. */
 const CALLED_MAX = 10_000;
 
-export interface NearOptions {
-  /** The approximate memory limit for keys and values. */
-  readonly bytesMax: number;
-  readonly staleMs: number;
-}
-
-export interface NearGetOptions extends GetOptions {
-  /** Set by a view without `near`: the result is not kept, and still removes an older value. */
-  readonly skipsNear?: boolean;
-}
-
 export interface Following {
   readonly changes: ChangeLogCursors;
   /** The address of the first replica of the key. */
   firstOf(key: string): string | undefined;
   /** Converts a time on the cluster's wall clock to the local monotonic clock. */
   untilMs(wallMs: number): number;
-}
-
-export interface NearHit extends GetReply {
-  /** Returns the value, which the caller may change. Plain data is usually decoded only once. */
-  copy(decode: Decode): unknown;
 }
 
 interface NearEntry {
@@ -104,7 +89,7 @@ interface Called {
 }
 
 /** The in-process cache of recently read values. Its client's writes invalidate it. Times are monotonic. */
-export class NearCache {
+export class NearCache implements NearLayer {
   readonly #entries: LRUCache<string, NearEntry>;
   readonly #hashOf: (key: string) => number;
   readonly #following: Following | undefined;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { CacheError } from "../../../../../src/base/errors.ts";
-import { LoadStats } from "../../../../../src/client/calls/client-stats.ts";
+import { ClientStats } from "../../../../../src/client/calls/client-stats.ts";
 import type {
   CallReply,
   CallRequest,
@@ -43,7 +43,7 @@ describe("Loader", () => {
   /** The timeout of each request for a load lease (a claim). */
   let timeouts: (number | undefined)[];
   let claims: (Claimed | CacheError)[];
-  let stats: LoadStats;
+  let stats: ClientStats;
   let loader: Loader;
   let nowMs: number;
   let isKept: boolean;
@@ -103,7 +103,7 @@ describe("Loader", () => {
     claimMs = undefined;
     errors = [];
     deletion = deferred();
-    stats = new LoadStats();
+    stats = new ClientStats();
     loader = new Loader({
       async call(request, timeoutMs): Promise<CallReply> {
         calls.push(request);
