@@ -101,7 +101,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
 
   /** The address of a connected node that has the capability and is answering; `undefined` if none. */
   connectedWith(capability: string): string | undefined {
-    return this.#links.up.find((link) => link.isResponsive && link.can(capability))?.address;
+    return this.#links.up.find((link) => link.health.isResponsive && link.can(capability))?.address;
   }
 
   isConnected(address: string): boolean {
@@ -170,7 +170,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
         for (const message of input.messages) this.#message(input.address, message, now, out);
         break;
       case "progress":
-        this.#links.get(input.address)?.progressed(now.monoMs);
+        this.#links.get(input.address)?.health.progressed(now.monoMs);
         break;
       case "link":
         this.#link(input, now, out);
@@ -193,8 +193,8 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   #message(address: string, message: ClientReply, now: Now, out: ClientEffect[]): void {
     const link = this.#links.get(address);
     if (link === undefined || link.phase === "waiting" || link.phase === "dialling") return;
-    link.heard(now.monoMs);
-    if (message.kind === "claimed" && message.status === "yours") link.leaseGrantedMs = now.monoMs;
+    link.health.heard(now.monoMs);
+    if (message.kind === "claimed" && message.status === "yours") link.dial.leaseGrantedMs = now.monoMs;
     if (message.kind === "pong") {
       link.lane = message.lane ?? SHARED_LANE;
       this.#clusterAheadMs = this.#calls.direct.beat(address, message, now) - now.wallMs;

@@ -2,7 +2,7 @@
 // use the real constants, because the scaled-down windows would limit the load.
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { NodeLink } from "../../../src/client/core/links/node-link.ts";
+import { LinkHealth } from "../../../src/client/core/links/link-health.ts";
 import { ReadConfirmations } from "../../../src/core/read/read-confirmations.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { callAll } from "../callers/load.ts";
@@ -78,7 +78,7 @@ describe("2,000 calls a second on two cores", () => {
   test.each([
     [
       "the client fails over to stalled nodes",
-      () => vi.spyOn(NodeLink.prototype, "isRunning").mockReturnValue(true),
+      () => vi.spyOn(LinkHealth.prototype, "isRunning").mockReturnValue(true),
     ],
     [
       "nodes answer their backlog by quorum",

@@ -36,13 +36,13 @@ export class LoadShedding {
   get areLong(): boolean {
     if (this.#calls.pending < QUEUED_MAX) return false;
     let queued = 0;
-    for (const { queue } of this.#links.up) queued += queue.size;
+    for (const { load } of this.#links.up) queued += load.queue.size;
     return queued >= QUEUED_MAX;
   }
 
   /** Whether the link's queue drains too slowly for a call with this deadline. */
   isBacklogged(link: NodeLink, deadlineMs: number, nowMs: number): boolean {
-    const { queue, window } = link;
+    const { queue, window } = link.load;
     if (queue.size === 0 || !this.areLong) return false;
     const { oldest } = queue;
     // Reject nothing if no reply has arrived since the oldest call was queued. The queue may only be long
@@ -61,7 +61,7 @@ export class LoadShedding {
     link: NodeLink,
     { deadlineMs, nowMs }: { readonly deadlineMs: number; readonly nowMs: number },
   ): CacheError | undefined {
-    if (link.phase !== "up" || !link.isResponsive || !this.isBacklogged(link, deadlineMs, nowMs))
+    if (link.phase !== "up" || !link.health.isResponsive || !this.isBacklogged(link, deadlineMs, nowMs))
       return undefined;
     const details = { retryAfterMs: RETRY_AFTER_MS, attempts: 0, addresses: [link.address] };
     const message = `Too many calls are queued for ${link.address}; try again after ${RETRY_AFTER_MS} ms`;
@@ -77,7 +77,9 @@ export class LoadShedding {
  */
 export function leavesQueueTooLate(call: Call, link: NodeLink, nowMs: number): boolean {
   if (call.neverShed || call.isUnanswered) return false;
-  if (link.inFlight + link.queue.size < COMPETING_CALLS_MIN) return false;
-  const neededMs = Math.min(2 * link.meanLatency.ms, call.allowedMs / 2);
-  return nowMs + neededMs >= call.deadlineMs && (link.queue.newest ?? call).queuedAfter !== call.queuedAfter;
+  if (link.load.inFlight + link.load.queue.size < COMPETING_CALLS_MIN) return false;
+  const neededMs = Math.min(2 * link.health.meanLatency.ms, call.allowedMs / 2);
+  return (
+    nowMs + neededMs >= call.deadlineMs && (link.load.queue.newest ?? call).queuedAfter !== call.queuedAfter
+  );
 }

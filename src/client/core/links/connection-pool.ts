@@ -23,7 +23,8 @@ import { HEARTBEAT_MS, RECONNECT_SILENCE_MS } from "../../../core/shared/failove
 import type { Now } from "../../../core/state-machine.ts";
 import type { ClientEffect } from "../contract/state-machine-types.ts";
 import type { ClientTiming } from "../contract/timeouts-and-limits.ts";
-import { type LinkFailure, NodeLink } from "./node-link.ts";
+import type { LinkFailure } from "./dial-state.ts";
+import { NodeLink } from "./node-link.ts";
 
 /** Is notified when a link becomes usable for calls, and when it is lost. */
 export interface LinkObserver {
@@ -100,8 +101,8 @@ export class ConnectionPool {
 
   /** Whether some link has neither come up nor failed yet. */
   get isOpening(): boolean {
-    for (const { phase, failure } of this.#links.values())
-      if (phase !== "up" && phase !== "unused" && failure === undefined) return true;
+    for (const { phase, dial } of this.#links.values())
+      if (phase !== "up" && phase !== "unused" && dial.failure === undefined) return true;
     return false;
   }
 
@@ -128,8 +129,8 @@ export class ConnectionPool {
   /** When the most recent unfinished dial began; `-Infinity` if there is none. */
   get lastDialMs(): number {
     let latestMs = Number.NEGATIVE_INFINITY;
-    for (const { phase, dialledMs } of this.#links.values())
-      if (phase === "dialling" || phase === "greeting") latestMs = Math.max(latestMs, dialledMs);
+    for (const { phase, dial } of this.#links.values())
+      if (phase === "dialling" || phase === "greeting") latestMs = Math.max(latestMs, dial.dialledMs);
     return latestMs;
   }
 
@@ -137,9 +138,9 @@ export class ConnectionPool {
   get failures(): readonly UnreachableAddress[] {
     const failures = [];
     for (const link of this.#links.values()) {
-      if (link.phase === "up" || (link.phase === "unused" && link.failure === undefined)) continue;
+      if (link.phase === "up" || (link.phase === "unused" && link.dial.failure === undefined)) continue;
       if (failures.length === FAILURES_MAX) break;
-      const { reason, code } = link.failure ?? { reason: NO_ANSWER_YET, code: "ERR_UNREACHABLE" };
+      const { reason, code } = link.dial.failure ?? { reason: NO_ANSWER_YET, code: "ERR_UNREACHABLE" };
       failures.push({ address: link.address, reason, code });
     }
     return failures;
@@ -148,8 +149,8 @@ export class ConnectionPool {
   /** When the next dial is due; `Infinity` if no link is waiting to be dialled. */
   get nextDialMs(): number {
     let soonestMs = Number.POSITIVE_INFINITY;
-    for (const { phase, nextMs } of this.#links.values())
-      if (phase === "waiting") soonestMs = Math.min(soonestMs, nextMs);
+    for (const { phase, dial } of this.#links.values())
+      if (phase === "waiting") soonestMs = Math.min(soonestMs, dial.nextMs);
     return soonestMs;
   }
 
@@ -168,12 +169,12 @@ export class ConnectionPool {
       if (this.#links.get(link.address) !== link) continue;
       if (link.phase === "waiting") this.#maybeDial(link, now, out);
       else if (link.phase === "up") this.#checkHeartbeat(link, now, out);
-      else if (link.phase !== "unused" && link.nextMs <= now.monoMs)
+      else if (link.phase !== "unused" && link.dial.nextMs <= now.monoMs)
         this.#giveUp(link, `no answer within ${this.#timing.dialMsMax} ms`, now, out);
     }
-    const latencies = this.#up.map((link) => link.latency.value).sort((a, b) => a - b);
+    const latencies = this.#up.map((link) => link.health.latency.value).sort((a, b) => a - b);
     this.#usualLatencyMs = latencies[(latencies.length - 1) >> 1] ?? Number.POSITIVE_INFINITY;
-    const peaks = this.#up.map((link) => link.peakLatency.decay(now.monoMs));
+    const peaks = this.#up.map((link) => link.health.peakLatency.decay(now.monoMs));
     this.#commonPeakMs = peaks.length === 0 ? 0 : Math.min(...peaks);
     this.reconcile(now, out);
   }
@@ -192,10 +193,10 @@ export class ConnectionPool {
   }
 
   #sendFirstPing(link: NodeLink, now: Now, out: ClientEffect[]): void {
-    link.nextMs = now.monoMs + RECONNECT_SILENCE_MS;
-    link.lastHeardMs = now.monoMs;
+    link.dial.nextMs = now.monoMs + RECONNECT_SILENCE_MS;
+    link.health.lastHeardMs = now.monoMs;
     this.#ping(link, now, out);
-    this.#dueAt(link.nextMs);
+    this.#dueAt(link.dial.nextMs);
   }
 
   /** Handles a failed dial or a closed connection. Does nothing if the link was already dropped. */
@@ -213,10 +214,10 @@ export class ConnectionPool {
       return;
     }
     link.phase = "up";
-    link.backoffMs = this.#timing.redialMsMin;
-    link.failure = undefined;
-    link.nextMs = now.monoMs + HEARTBEAT_MS;
-    this.#dueAt(link.nextMs);
+    link.dial.backoffMs = this.#timing.redialMsMin;
+    link.dial.failure = undefined;
+    link.dial.nextMs = now.monoMs + HEARTBEAT_MS;
+    this.#dueAt(link.dial.nextMs);
     this.#up.push(link);
     this.#up.sort((a, b) => compareIds(a.address, b.address));
     this.reconcile(now, out);
@@ -227,7 +228,7 @@ export class ConnectionPool {
   renew(link: NodeLink, now: Now, out: ClientEffect[]): void {
     if (link.phase !== "up" || !isFree(link)) return;
     this.#hangUp(link, "waiting", out);
-    link.nextMs = now.monoMs;
+    link.dial.nextMs = now.monoMs;
     this.#maybeDial(link, now, out);
     this.reconcile(now, out);
   }
@@ -236,14 +237,17 @@ export class ConnectionPool {
   dialSoon(now: Now, out: ClientEffect[]): void {
     for (const link of this.#links.values()) {
       if (link.phase !== "waiting") continue;
-      link.nextMs = Math.min(link.nextMs, Math.max(now.monoMs, link.failedMs + this.#timing.redialMsMin));
+      link.dial.nextMs = Math.min(
+        link.dial.nextMs,
+        Math.max(now.monoMs, link.dial.failedMs + this.#timing.redialMsMin),
+      );
       this.#maybeDial(link, now, out);
     }
   }
 
   /** After this process was paused for `ms`, extends the heartbeat timeouts: replies may still be unread. */
   discountPause(ms: number, now: Now): void {
-    for (const link of this.#up) link.lastHeardMs = Math.min(now.monoMs, link.lastHeardMs + ms);
+    for (const link of this.#up) link.health.lastHeardMs = Math.min(now.monoMs, link.health.lastHeardMs + ms);
   }
 
   /** Drops all links permanently. */
@@ -266,11 +270,11 @@ export class ConnectionPool {
       if (!this.#links.has(address))
         this.#links.set(address, new NodeLink(address, this.#timing, now.monoMs));
     for (const link of [...this.#links.values()]) {
-      link.isPersistent = standing.has(link.address);
-      const isWanted = link.isPersistent || this.#members.has(link.address);
+      link.dial.isPersistent = standing.has(link.address);
+      const isWanted = link.dial.isPersistent || this.#members.has(link.address);
       // An unwanted link is removed only after its calls have ended.
       if (!isWanted && isFree(link)) this.#remove(link, out);
-      else if (link.isPersistent && link.phase === "unused") {
+      else if (link.dial.isPersistent && link.phase === "unused") {
         link.phase = "waiting";
         this.#maybeDial(link, now, out);
       }
@@ -280,51 +284,51 @@ export class ConnectionPool {
 
   /** Schedules a dial, unless the link is in backoff after a failure. Returns whether it did. */
   #open(link: NodeLink, nowMs: number): boolean {
-    if (link.nextMs > nowMs) return false;
+    if (link.dial.nextMs > nowMs) return false;
     link.phase = "waiting";
-    link.nextMs = nowMs;
-    link.usedMs = nowMs;
+    link.dial.nextMs = nowMs;
+    link.load.usedMs = nowMs;
     this.#dueAt(nowMs);
     return true;
   }
 
   #maybeDial(link: NodeLink, now: Now, out: ClientEffect[]): void {
-    if (link.nextMs <= now.monoMs) {
+    if (link.dial.nextMs <= now.monoMs) {
       link.phase = "dialling";
-      link.dialledMs = now.monoMs;
-      link.nextMs = now.monoMs + this.#timing.dialMsMax;
+      link.dial.dialledMs = now.monoMs;
+      link.dial.nextMs = now.monoMs + this.#timing.dialMsMax;
       out.push({ kind: "dial", address: link.address });
     }
-    this.#dueAt(link.nextMs);
+    this.#dueAt(link.dial.nextMs);
   }
 
   #checkHeartbeat(link: NodeLink, now: Now, out: ClientEffect[]): void {
-    if (link.nextMs <= now.monoMs && this.#mayRest(link, now.monoMs)) {
-      const isIdle = now.monoMs - link.usedMs >= this.#timing.linkIdleMsMax;
-      link.isResting = true;
-      link.nextMs = this.#nextCheckMs(link, now.monoMs);
-      if (isIdle && !link.isPersistent) this.#hangUp(link, "unused", out);
+    if (link.dial.nextMs <= now.monoMs && this.#mayRest(link, now.monoMs)) {
+      const isIdle = now.monoMs - link.load.usedMs >= this.#timing.linkIdleMsMax;
+      link.dial.isResting = true;
+      link.dial.nextMs = this.#nextCheckMs(link, now.monoMs);
+      if (isIdle && !link.dial.isPersistent) this.#hangUp(link, "unused", out);
       return;
     }
-    if (link.isResting) {
-      if (link.nextMs > now.monoMs) return;
-      link.isResting = false;
-      link.lastHeardMs = now.monoMs;
+    if (link.dial.isResting) {
+      if (link.dial.nextMs > now.monoMs) return;
+      link.dial.isResting = false;
+      link.health.lastHeardMs = now.monoMs;
     }
     // Use the same sum as `#recomputeDeadline`, which sets the timer. Another formula could round
     // differently, and the timer would then fire again and again without this condition becoming true.
-    if (now.monoMs >= link.lastHeardMs + link.silenceMsMax) {
-      this.#giveUp(link, `no answer to heartbeats for ${link.silenceMsMax} ms`, now, out);
-    } else if (link.nextMs <= now.monoMs) {
-      link.nextMs = this.#nextCheckMs(link, now.monoMs);
+    if (now.monoMs >= link.health.lastHeardMs + link.health.silenceMsMax) {
+      this.#giveUp(link, `no answer to heartbeats for ${link.health.silenceMsMax} ms`, now, out);
+    } else if (link.dial.nextMs <= now.monoMs) {
+      link.dial.nextMs = this.#nextCheckMs(link, now.monoMs);
       this.#ping(link, now, out);
     }
   }
 
   /** How long the link may go without a heartbeat while it has nothing in flight; 0 if it may not rest. */
-  #restMs({ usedMs, dialledMs }: NodeLink, nowMs: number): number {
+  #restMs({ load, dial }: NodeLink, nowMs: number): number {
     if (this.#members.size > this.#timing.standingLinksMax) return this.#timing.restMsMax;
-    return nowMs - Math.max(usedMs, dialledMs) >= IDLE_AFTER_MS ? IDLE_PING_MS : 0;
+    return nowMs - Math.max(load.usedMs, dial.dialledMs) >= IDLE_AFTER_MS ? IDLE_PING_MS : 0;
   }
 
   /** When a link's next heartbeat check is due. Links that may rest share one timer tick. */
@@ -338,9 +342,11 @@ export class ConnectionPool {
    * right to load a missing key, because a node takes that right back from a silent client.
    */
   #mayRest(link: NodeLink, nowMs: number): boolean {
-    if (!isFree(link) || !link.isResponsive) return false;
-    if (nowMs - link.leaseGrantedMs < this.#timing.linkIdleMsMax) return false;
-    return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + this.#restMs(link, nowMs);
+    if (!isFree(link) || !link.health.isResponsive) return false;
+    if (nowMs - link.dial.leaseGrantedMs < this.#timing.linkIdleMsMax) return false;
+    return (
+      link.health.lastHeardMs > link.dial.pingedMs && nowMs < link.dial.pingedMs + this.#restMs(link, nowMs)
+    );
   }
 
   /** Closes the connection of an idle link without counting it as a failure. */
@@ -352,8 +358,8 @@ export class ConnectionPool {
   }
 
   #ping(link: NodeLink, now: Now, out: ClientEffect[]): void {
-    link.pingedMs = now.monoMs;
-    link.expectReply(now.monoMs);
+    link.dial.pingedMs = now.monoMs;
+    link.health.expectReply(now.monoMs);
     const message = { kind: "ping", sentMs: Math.floor(now.monoMs) } as const;
     out.push({ kind: "send", address: link.address, message });
   }
@@ -366,14 +372,14 @@ export class ConnectionPool {
   #lost(link: NodeLink, failure: LinkFailure, now: Now, out: ClientEffect[]): void {
     const wasUp = link.phase === "up";
     if (wasUp) this.#up.splice(this.#up.indexOf(link), 1);
-    link.phase = link.isPersistent ? "waiting" : "unused";
-    link.failure = failure;
-    link.failedMs = now.monoMs;
-    link.isResponsive = true;
+    link.phase = link.dial.isPersistent ? "waiting" : "unused";
+    link.dial.failure = failure;
+    link.dial.failedMs = now.monoMs;
+    link.health.isResponsive = true;
     link.disconnected();
     // Jitter of 0.5 to 1, so that clients that lost the same node do not reconnect together.
-    link.nextMs = now.monoMs + link.backoffMs * (0.5 + this.#prng.float() / 2);
-    link.backoffMs = Math.min(this.#timing.redialMsMax, link.backoffMs * 2);
+    link.dial.nextMs = now.monoMs + link.dial.backoffMs * (0.5 + this.#prng.float() / 2);
+    link.dial.backoffMs = Math.min(this.#timing.redialMsMax, link.dial.backoffMs * 2);
     if (wasUp) this.#observer.linkDown(link, now, out);
     this.reconcile(now, out);
   }
@@ -392,9 +398,11 @@ export class ConnectionPool {
     this.#deadlineMs = Number.POSITIVE_INFINITY;
     for (const link of this.#links.values()) {
       if (link.phase === "unused") continue;
-      const isExpected = link.phase === "up" && !link.isResting;
-      const silentMs = isExpected ? link.lastHeardMs + link.silenceMsMax : Number.POSITIVE_INFINITY;
-      this.#dueAt(Math.min(link.nextMs, silentMs));
+      const isExpected = link.phase === "up" && !link.dial.isResting;
+      const silentMs = isExpected
+        ? link.health.lastHeardMs + link.health.silenceMsMax
+        : Number.POSITIVE_INFINITY;
+      this.#dueAt(Math.min(link.dial.nextMs, silentMs));
     }
   }
 }
@@ -404,6 +412,6 @@ function isConnecting({ phase }: NodeLink): boolean {
   return phase !== "unused" && phase !== "waiting";
 }
 
-function isFree({ bytesInFlight, queue }: NodeLink): boolean {
+function isFree({ load: { bytesInFlight, queue } }: NodeLink): boolean {
   return bytesInFlight === 0 && queue.size === 0;
 }

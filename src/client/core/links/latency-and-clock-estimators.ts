@@ -1,4 +1,4 @@
-// Per-node estimators, fed by replies: clock offset, latency and reply size. All are deterministic.
+// Per-node estimators, fed by replies: clock offset and latency. All are deterministic.
 
 /** How many samples of a node's clock are kept: four seconds of heartbeats. Older ones suffer from drift. */
 const OFFSET_SAMPLES_MAX = 16;
@@ -44,23 +44,6 @@ export class ClockOffset {
     this.#samples.length = 0;
     this.#next = 0;
     this.#offsetMs = Number.NEGATIVE_INFINITY;
-  }
-}
-
-/** An exponential moving average with separate weights for samples above and below the current value. */
-export class SkewedAverage {
-  value: number;
-  readonly #riseWeight: number;
-  readonly #fallWeight: number;
-
-  constructor({ start, rise, fall }: Record<"start" | "rise" | "fall", number>) {
-    this.value = start;
-    this.#riseWeight = rise;
-    this.#fallWeight = fall;
-  }
-
-  sample(value: number): void {
-    this.value += (value - this.value) * (value > this.value ? this.#riseWeight : this.#fallWeight);
   }
 }
 

@@ -28,14 +28,11 @@ import type {
   GetOptions,
   TroubleCounts,
 } from "../contract/state-machine-types.ts";
+import { requestBytes } from "../flow-control/link-load.ts";
 import { leavesQueueTooLate } from "../flow-control/load-shedding.ts";
 import type { ConnectionPool } from "../links/connection-pool.ts";
-import {
-  ATTEMPT_MS_PER_CALL_BEFORE,
-  ATTEMPT_MS_TOTAL_MAX,
-  type NodeLink,
-  requestBytes,
-} from "../links/node-link.ts";
+import { ATTEMPT_MS_PER_CALL_BEFORE, ATTEMPT_MS_TOTAL_MAX } from "../links/link-health.ts";
+import type { NodeLink } from "../links/node-link.ts";
 import type { TopologyView } from "../links/topology-view.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
 import { FastPathWrite } from "./fast-path-write.ts";
@@ -113,16 +110,16 @@ export class Attempts {
     const { request } = call;
     // Each retry allows for a link of half the bandwidth, since the value may have arrived too late.
     const slowdown = 2 ** Math.min(call.attemptCount, TRANSFER_DOUBLINGS_MAX);
-    const usualMs = link.attemptMs(slowdown * requestBytes(request), links);
+    const usualMs = link.health.attemptMs(slowdown * requestBytes(request), links);
     const attemptMs = Math.max(usualMs, this.#attemptMsMin(call, link, now)) + waitingMs(request);
     const untilMs = Math.min(call.deadlineMs, now.monoMs + attemptMs);
     const id = this.#table.nextId();
-    const bytes = link.weightOf(request);
+    const bytes = link.load.weightOf(request);
     const begunMs = call.beginAttempt(now);
     const attempt: Attempt = { id, call, number: call.attemptCount, link, sentMs: now.monoMs, bytes };
     call.addAttempt(attempt);
     this.#table.add(id, attempt);
-    if (isLongPoll(request)) link.sentAside(bytes, now.monoMs);
+    if (isLongPoll(request)) link.load.sentAside(bytes, now.monoMs);
     else link.sent(bytes, now.monoMs);
     // The request's deadline at the node. For a write it is this attempt's timeout, so that the write cannot
     // start after a retry. For a read it is the call's deadline, because a late answer is still useful.
@@ -189,9 +186,9 @@ export class Attempts {
 
   #openGroup(link: NodeLink, { get, read, neverShed, sentMs, deadlineMs }: ReadsInCommon): ReadGroup {
     const { alarms, links } = this.#parts;
-    const attemptEndsMs = sentMs + link.attemptMs(0, links);
+    const attemptEndsMs = sentMs + link.health.attemptMs(0, links);
     const hedgeAtMs = this.#hedgeAtMs(read, sentMs);
-    const bytes = link.answerWeight(get);
+    const bytes = link.load.answerWeight(get);
     const plan = { link, get, neverShed, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes };
     const group = new ReadGroup(plan);
     group.mayHaveFailovers = read !== "any" && !links.areAllUp;
@@ -291,7 +288,7 @@ export class Attempts {
     const group = this.#table.get(id);
     if (!(group instanceof ReadGroup) || group.plan.link !== link) return false;
     link.answered(group.plan.sentMs, now, ownMs);
-    link.answerBytes.sample(message.value.length);
+    link.load.answerBytes.sample(message.value.length);
     const index = group.indexOf(id);
     if (
       group.mayHaveFailovers &&
@@ -317,25 +314,25 @@ export class Attempts {
     const { id, call, link, bytes } = attempt;
     call.removeAttempt(attempt);
     this.#table.delete(id);
-    if (isLongPoll(call.request)) link.releaseAside(bytes);
-    else link.release(bytes);
+    if (isLongPoll(call.request)) link.load.releaseAside(bytes);
+    else link.load.release(bytes);
     this.roomOn(link, now, out);
   }
 
   /** Frees an attempt's share of the link's congestion window, and starts queued calls. */
   #release(id: number, link: NodeLink, bytes: number, now: Now, out: ClientEffect[]): void {
     this.#table.delete(id);
-    link.release(bytes);
+    link.load.release(bytes);
     this.roomOn(link, now, out);
   }
 
   /** Sends queued calls while the link has room. */
   roomOn(link: NodeLink, now: Now, out: ClientEffect[]): void {
     if (link.phase !== "up") return;
-    while (link.queue.size > 0) {
-      const call = link.queue.next as Call;
-      if (!link.hasRoom(link.weightOf(call.request))) return;
-      link.queue.delete(call);
+    while (link.load.queue.size > 0) {
+      const call = link.load.queue.next as Call;
+      if (!link.load.hasRoom(link.load.weightOf(call.request))) return;
+      link.load.queue.delete(call);
       if (leavesQueueTooLate(call, link, now.monoMs)) this.#parts.shed(call, link, now, out);
       else if (!this.#parts.sendDirect(call, now, out)) this.send(call, link, now, out);
     }

@@ -197,7 +197,7 @@ export class CallTable {
       const link = mayGroup
         ? this.#router.first(slotOfKey(key), isNearest ? "nearest" : read, now.monoMs)
         : undefined;
-      const hasRoom = link?.hasRoom(link.answerWeight(get)) === true;
+      const hasRoom = link?.load.hasRoom(link.load.answerWeight(get)) === true;
       if (link === undefined || !hasRoom || this.pending >= this.#timing.pendingMax) {
         const request = { kind: "get", key, ...get } as const;
         this.start({ kind: "call", callId, request, deadlineMs, neverShed }, now, out);

@@ -19,7 +19,10 @@
 
 import type { NodeLink } from "../links/node-link.ts";
 
-type Replica = Pick<NodeLink, "peakDelayMs" | "inFlight" | "queue" | "lastHeardMs" | "warmUpSets">;
+interface Replica extends Pick<NodeLink, "warmUpSets"> {
+  readonly health: Pick<NodeLink["health"], "peakDelayMs" | "lastHeardMs">;
+  readonly load: Pick<NodeLink["load"], "inFlight" | "queue">;
+}
 
 /** The fast path pays while it takes this many sets for each one that falls back. */
 const SETS_PER_FALLBACK = 200;
@@ -65,16 +68,16 @@ export class FastPathGate {
     this.#nextIndex = (this.#nextIndex + 1) % RECENT_SETS;
     if (nowMs >= this.#pausedMs + this.#pauseMs) this.#isPaused = false;
     if (this.#maybeWarmUp(links, nowMs) || this.#isPaused) return false;
-    return this.#skewScore <= SKEWED_SCORE || links.every(({ peakDelayMs }) => peakDelayMs < BUSY_DELAY_MS);
+    return this.#skewScore <= SKEWED_SCORE || links.every(({ health }) => health.peakDelayMs < BUSY_DELAY_MS);
   }
 
   #maybeWarmUp(links: readonly Replica[], nowMs: number): boolean {
     const first = links[0]!; // a key has replicas
     if (first.warmUpSets === 0) return false;
-    const isInBurst = first.queue.size > 0 || first.lastHeardMs <= this.#lastSetMs;
+    const isInBurst = first.load.queue.size > 0 || first.health.lastHeardMs <= this.#lastSetMs;
     const overlap = isInBurst ? 0 : OVERLAP_SCORE;
     this.#lastSetMs = nowMs;
-    const change = links.some(({ inFlight }) => inFlight > 0) ? overlap : -1;
+    const change = links.some(({ load }) => load.inFlight > 0) ? overlap : -1;
     this.#concurrencyScore = clampScore(this.#concurrencyScore + change);
     if (this.#concurrencyScore <= CONCURRENT_SCORE) return false;
     first.warmUpSets--;

@@ -5,7 +5,8 @@ import { majorityOf } from "../../../core/cluster/cluster-view.ts";
 import type { Entry } from "../../../core/messages/values.ts";
 import { FAST_PATH_MS } from "../../../core/shared/failover-timing.ts";
 import type { ClientInput } from "../contract/state-machine-types.ts";
-import { ATTEMPT_BYTES, type NodeLink } from "../links/node-link.ts";
+import { ATTEMPT_BYTES } from "../flow-control/link-load.ts";
+import type { NodeLink } from "../links/node-link.ts";
 
 /** The bit of the key's first replica. */
 export const FIRST = 1;

@@ -41,9 +41,10 @@ import { ASK_AGAIN_MS, CONFIRM_MS, SILENCE_MS } from "../../../core/shared/failo
 import type { Now } from "../../../core/state-machine.ts";
 import { originOfClient } from "../../../core/write/fast-path-handler.ts";
 import type { CallRequest, ClientEffect, TroubleCounts } from "../contract/state-machine-types.ts";
+import { ATTEMPT_BYTES } from "../flow-control/link-load.ts";
 import { ClusterClock } from "../links/cluster-clock.ts";
 import type { ConnectionPool } from "../links/connection-pool.ts";
-import { ATTEMPT_BYTES, type NodeLink } from "../links/node-link.ts";
+import type { NodeLink } from "../links/node-link.ts";
 import type { TopologyView } from "../links/topology-view.ts";
 import { FastPathGate } from "./fast-path-gate.ts";
 import { FastPathVersions } from "./fast-path-versions.ts";
@@ -171,11 +172,11 @@ export class FastPathWrites {
     const id = table.nextId();
     table.add(id, set);
     set.beginRound(id, links);
-    this.#checkAt(set, sentMs + links[0]!.attemptMs(0, this.#parts.links));
+    this.#checkAt(set, sentMs + links[0]!.health.attemptMs(0, this.#parts.links));
     for (const link of links) {
       if (link === links[0]) link.sent(bytes, sentMs);
-      else link.sentAside(bytes, sentMs);
-      link.expectReply(sentMs);
+      else link.load.sentAside(bytes, sentMs);
+      link.health.expectReply(sentMs);
       const notAfter = link.clock.toRemoteMs(endMs);
       const message = { kind: "replicate", id, ringId, purpose: "client", entry, over, notAfter } as const;
       out.push({ kind: "send", address: link.address, message });
@@ -199,13 +200,16 @@ export class FastPathWrites {
       const id = list[index]!;
       const member = view.member(id);
       const link = member === undefined ? undefined : table.get(member.address);
-      if (link?.phase !== "up" || !link.isResponsive || !link.can(DIRECT)) return undefined;
+      if (link?.phase !== "up" || !link.health.isResponsive || !link.can(DIRECT)) return undefined;
       // A replica that is still copying stores the write, but the quorum must do without it. A first replica
       // that has just restarted is slow, and a coordinator waits only briefly for it.
       const isCopying = member?.ringState === "warming" && member.liveness === "alive";
       const isSpare = isCopying && (index > 0 || this.#isRingChanging(nowMs));
       if (isSpare ? spare-- === 0 : !view.isHealthy(id)) return undefined;
-      const isFree = index === 0 ? link.hasRoom(bytes) && !link.isEjected(nowMs) : link.hasRoomAside(bytes);
+      const isFree =
+        index === 0
+          ? link.load.hasRoom(bytes) && !link.health.isEjected(nowMs)
+          : link.load.hasRoomAside(bytes);
       if (!isFree) return undefined;
       links[index] = link;
     }
@@ -270,7 +274,7 @@ export class FastPathWrites {
     if (set === undefined) return false;
     set.refused |= set.bitOf(link);
     set.mayResend = false;
-    link.window.refused(set.sentMs, now.monoMs);
+    link.load.window.refused(set.sentMs, now.monoMs);
     this.#answered(set, link, { kind: "overloaded", link, retryAfterMs }, now, out);
     return true;
   }
@@ -303,8 +307,8 @@ export class FastPathWrites {
   #release(set: FastPathWrite, link: NodeLink): void {
     const bit = set.bitOf(link);
     set.waiting &= ~bit;
-    if (bit === FIRST) link.release(set.bytes);
-    else link.releaseAside(set.bytes);
+    if (bit === FIRST) link.load.release(set.bytes);
+    else link.load.releaseAside(set.bytes);
   }
 
   #progress(set: FastPathWrite, reason: FallbackReason, now: Now, out: ClientEffect[]): void {

@@ -39,18 +39,19 @@ export function judgeOverdue(
 ): Verdict {
   const { link, sentMs, deadlineMs, kind } = attempt;
   const waitedMs = nowMs - sentMs;
-  const silentMs = nowMs - link.lastHeardMs;
+  const silentMs = nowMs - link.health.lastHeardMs;
   const patienceMs = Math.min(PATIENCE_MS, (deadlineMs - sentMs) / 2);
   const others = links.filter((other) => other !== link);
-  const running = others.filter((other) => other.isRunning(nowMs));
-  const isFaster = ({ meanLatency }: NodeLink): boolean => SLOWER_FACTOR * meanLatency.ms < waitedMs;
-  const isBusy = ({ peakLatency }: NodeLink): boolean => SLOWER_FACTOR * peakLatency.ms > link.peakLatency.ms;
+  const running = others.filter((other) => other.health.isRunning(nowMs));
+  const isFaster = ({ health }: NodeLink): boolean => SLOWER_FACTOR * health.meanLatency.ms < waitedMs;
+  const isBusy = ({ health }: NodeLink): boolean =>
+    SLOWER_FACTOR * health.peakLatency.ms > link.health.peakLatency.ms;
   const isSilentAlone = silentMs >= SILENCE_MS && running.length > 0;
   const silenceMs = areTwoLeft ? PATIENCE_MS : turnMsOf(links);
-  const isWriting = kind === "write" && nowMs - link.writtenMs < PATIENCE_MS;
+  const isWriting = kind === "write" && nowMs - link.health.writtenMs < PATIENCE_MS;
   // An avoided node does not count as running, so at most a third of the breakers are open.
   const isBlamed = attempt.isNodeAtFault && 3 * running.filter(isFaster).length >= 2 * links.length;
-  const isLateAgain = isBlamed && link.circuitBreaker.wouldOpen(sentMs, nowMs);
+  const isLateAgain = isBlamed && link.health.circuitBreaker.wouldOpen(sentMs, nowMs);
 
   // 1. A retry aborts a running commit, so only silence justifies one. A commit may wait for any node.
   if (kind === "commit") return judgeCommit(links, nowMs);
@@ -59,13 +60,13 @@ export function judgeOverdue(
   // 3. It may only be slow, but its silence has used up half of the call's time.
   if (isSilentAlone && Math.min(silentMs, waitedMs) >= patienceMs) return { action: "failOver", isBlamed };
   // 4. A large frame is moving that may hold the request or its reply.
-  if (link.mayBeTransferring(sentMs, nowMs)) return { action: "wait" };
+  if (link.health.mayBeTransferring(sentMs, nowMs)) return { action: "wait" };
   // 5. The node is working off a backlog, and another is busy too.
   if (hasBacklog(link, nowMs) && others.some(isBusy)) return { action: "wait" };
   // 6. It keeps finishing writes. Another node would compete with it for this write's key.
-  if (isWriting && waitedMs < CONTENDED_ROUNDS * link.peakLatency.ms) return { action: "wait" };
+  if (isWriting && waitedMs < CONTENDED_ROUNDS * link.health.peakLatency.ms) return { action: "wait" };
   // 7. It is late again while most nodes are much faster, or new calls avoid it already.
-  if (isLateAgain || link.isAvoided(nowMs)) return { action: "failOver", isBlamed };
+  if (isLateAgain || link.health.isAvoided(nowMs)) return { action: "failOver", isBlamed };
   // 8. All nodes have stalled.
   if (silentMs >= SILENCE_MS && running.length === 0) return { action: "wait" };
   // 9. No other node would finish the write sooner.
@@ -76,8 +77,8 @@ export function judgeOverdue(
 
 /** Fails over if a node has missed a heartbeat, unless all have stalled. */
 function judgeCommit(links: readonly NodeLink[], nowMs: number): Verdict {
-  const stalled = links.filter((link) => !link.isRunning(nowMs));
-  const silent = stalled.filter(({ lastHeardMs }) => nowMs - lastHeardMs >= HEARTBEAT_MS + SILENCE_MS);
+  const stalled = links.filter((link) => !link.health.isRunning(nowMs));
+  const silent = stalled.filter(({ health }) => nowMs - health.lastHeardMs >= HEARTBEAT_MS + SILENCE_MS);
   return silent.length > 0 && stalled.length < links.length
     ? { action: "failOver", silent }
     : { action: "wait" };
@@ -85,15 +86,15 @@ function judgeCommit(links: readonly NodeLink[], nowMs: number): Verdict {
 
 /** While all nodes are slow, a silence this long may be just one turn of a node's event loop. */
 function turnMsOf(links: readonly NodeLink[]): number {
-  return links.reduce((ms, { peakLatency }) => Math.min(ms, 2 * peakLatency.ms), PATIENCE_MS);
+  return links.reduce((ms, { health }) => Math.min(ms, 2 * health.peakLatency.ms), PATIENCE_MS);
 }
 
 /** When to judge an attempt again. A busy node has thousands, which would keep the client busy too. */
 export function recheckMs(link: NodeLink, nowMs: number): number {
-  const silentAtMs = link.lastHeardMs + SILENCE_MS;
+  const silentAtMs = link.health.lastHeardMs + SILENCE_MS;
   return Math.max(nowMs + RECHECK_MS, hasBacklog(link, silentAtMs) ? silentAtMs : 0);
 }
 
 function hasBacklog(link: NodeLink, atMs: number): boolean {
-  return link.inFlight >= BACKLOG_CALLS_MIN && link.isWorkingOffBacklog(atMs);
+  return link.load.inFlight >= BACKLOG_CALLS_MIN && link.health.isWorkingOffBacklog(atMs);
 }

@@ -120,7 +120,7 @@ export class RetryPolicy {
     // Two kinds of request skip the queue: giving up the right to load a key, which other clients wait for,
     // and polling for `watch` or `subscribe` events, which must keep flowing while the client is busy.
     const mayQueue = call.request.kind !== "release" && call.request.kind !== "poll";
-    if (mayQueue && !link.hasRoom(link.weightOf(call.request))) {
+    if (mayQueue && !link.load.hasRoom(link.load.weightOf(call.request))) {
       const mayBeShed = call.phase === "waiting" && !call.neverShed;
       if (mayBeShed && this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)) {
         this.shed(call, link, now, out);
@@ -130,7 +130,7 @@ export class RetryPolicy {
       call.queuedOn = link;
       call.queuedSinceMs = now.monoMs;
       call.queuedAfter = this.#parts.queues.frames;
-      link.queue.add(call);
+      link.load.queue.add(call);
       this.#arm(call, call.deadlineMs);
       return;
     }
@@ -190,9 +190,10 @@ export class RetryPolicy {
    * first.
    */
   #hedge(call: Call, now: Now, out: ClientEffect[]): void {
-    if (call.current !== undefined) call.current.link.meanLatency.sample(now.monoMs - call.current.sentMs);
+    if (call.current !== undefined)
+      call.current.link.health.meanLatency.sample(now.monoMs - call.current.sentMs);
     const link = this.#parts.router.another(call, now.monoMs);
-    if (link?.hasRoom(link.weightOf(call.request)) === true && this.#parts.hedges.take(now.monoMs))
+    if (link?.load.hasRoom(link.load.weightOf(call.request)) === true && this.#parts.hedges.take(now.monoMs))
       this.#parts.attempts.send(call, link, now, out, true);
     this.#arm(call, call.attemptEndsMs);
   }
@@ -206,7 +207,7 @@ export class RetryPolicy {
     }
     const { link, sentMs } = attempt;
     if (call.target !== "") {
-      if (link.lastHeardMs <= sentMs) link.isResponsive = false;
+      if (link.health.lastHeardMs <= sentMs) link.health.isResponsive = false;
       this.#arm(call, now.monoMs + WAKE_MS_MAX);
       return;
     }
@@ -223,14 +224,14 @@ export class RetryPolicy {
     const { link, sentMs } = overdue;
     const cluster = { links: this.#links.up, areTwoLeft: this.#parts.router.areTwoLeft };
     const { action, silent = [], isBlamed } = judgeOverdue(overdue, cluster, now.monoMs);
-    for (const each of silent) each.isResponsive = false;
-    if (isBlamed) link.circuitBreaker.failed(sentMs, now.monoMs);
+    for (const each of silent) each.health.isResponsive = false;
+    if (isBlamed) link.health.circuitBreaker.failed(sentMs, now.monoMs);
     if (action === "wait") return false;
-    if (link.isAvoided(now.monoMs)) {
-      for (const queued of link.queue.takeAll() as readonly Call[]) this.#attempt(queued, now, out);
+    if (link.health.isAvoided(now.monoMs)) {
+      for (const queued of link.load.queue.takeAll() as readonly Call[]) this.#attempt(queued, now, out);
     }
     if (!this.#parts.budget.take(now.monoMs)) return false;
-    link.took(now.monoMs - sentMs);
+    link.health.took(now.monoMs - sentMs);
     return true;
   }
 
@@ -283,8 +284,8 @@ export class RetryPolicy {
       // The duration of a long poll says nothing about the node's latency.
       const isWaiting = message.kind === "claimed" || message.kind === "queued";
       if (call.target === "" && !isWaiting) link.answered(attempt.sentMs, now, this.#ownMs);
-      if (message.kind === "written") link.writtenMs = now.monoMs;
-      if (message.kind === "got") link.answerBytes.sample(message.value.length);
+      if (message.kind === "written") link.health.writtenMs = now.monoMs;
+      if (message.kind === "got") link.load.answerBytes.sample(message.value.length);
       const result = message.kind === "claimed" ? { address: link.address, ...message } : message;
       if (this.#parts.router.isFailover(call, link)) this.#parts.counts.failovers++;
       this.#settle(call, result, now, out, link.address);
@@ -338,7 +339,7 @@ export class RetryPolicy {
       if (attempt === undefined) continue;
       const { call } = attempt;
       // Shrink the congestion window before ending the attempt. Otherwise a queued call is sent in its place.
-      link.window.refused(attempt.sentMs, now.monoMs);
+      link.load.window.refused(attempt.sentMs, now.monoMs);
       this.#parts.attempts.end(attempt, now, out);
       if (call.isSettled) continue;
       call.note(link.address, "ERR_OVERLOADED", "no");
@@ -369,9 +370,9 @@ export class RetryPolicy {
   }
 
   linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void {
-    const reason = link.failure?.reason ?? "connection lost";
+    const reason = link.dial.failure?.reason ?? "connection lost";
     const broken = this.#parts.attempts.allOn(link);
-    const queued = link.queue.takeAll() as readonly Call[];
+    const queued = link.load.queue.takeAll() as readonly Call[];
     this.#parts.direct.linkDown(link, now, out);
     for (const attempt of broken) this.#broken(attempt, reason, now, out);
     for (const call of queued) if (!call.isSettled && call.phase === "queued") this.#attempt(call, now, out);
@@ -393,11 +394,11 @@ export class RetryPolicy {
     // Its answer will be ignored, so the window must learn here that the node has too much to do.
     const { current } = call;
     if (
-      current?.link.isWorkingOffBacklog(now.monoMs) &&
+      current?.link.health.isWorkingOffBacklog(now.monoMs) &&
       now.monoMs - current.sentMs > PATIENCE_MS &&
       call.target === ""
     )
-      current.link.window.refused(current.sentMs, now.monoMs);
+      current.link.load.window.refused(current.sentMs, now.monoMs);
     const isCutOff =
       call.target === "" ? this.#links.up.length === 0 : this.#links.get(call.target)?.phase !== "up";
     const failures = this.#links.failures.filter(
@@ -430,7 +431,7 @@ export class RetryPolicy {
   }
 
   unqueue(call: Call): void {
-    call.queuedOn?.queue.delete(call);
+    call.queuedOn?.load.queue.delete(call);
   }
 
   #arm(call: Call, atMs: number): void {
@@ -465,7 +466,7 @@ function hasExpiredThere({ call, link, sentMs }: Attempt, { code }: Failure, now
   if (call.expiredAt === link && call.applied === "maybe") return false;
   // A node whose clock has stopped would refuse it again and again, at once.
   const mayRepeat = (call.rounds === 0 && call.attemptCount === 1) || now.monoMs - sentMs >= STALL_MS;
-  return mayRepeat && !link.mayBeTransferring(sentMs, now.monoMs);
+  return mayRepeat && !link.health.mayBeTransferring(sentMs, now.monoMs);
 }
 
 /** Releases a load lease (the right to load a key) that a node granted after the call had ended. */

@@ -70,8 +70,8 @@ export class Router {
     for (const id of list) {
       const link = this.#linkTo(id, nowMs);
       if (link?.phase !== "up" || call.hasTried(link)) continue;
-      if (!link.isResponsive) silent ??= link;
-      else if (!this.#view.isHealthy(id) || link.isEjected(nowMs)) degraded ??= link;
+      if (!link.health.isResponsive) silent ??= link;
+      else if (!this.#view.isHealthy(id) || link.health.isEjected(nowMs)) degraded ??= link;
       else return link;
     }
     const fallback = degraded ?? this.#pickOther(call, list, nowMs);
@@ -89,7 +89,7 @@ export class Router {
     for (const id of list) {
       const link = this.#linkTo(id, nowMs);
       if (link?.phase !== "up") continue;
-      return this.#view.isHealthy(id) && !link.isAvoided(nowMs) ? link : undefined;
+      return this.#view.isHealthy(id) && !link.health.isAvoided(nowMs) ? link : undefined;
     }
     return undefined;
   }
@@ -107,7 +107,7 @@ export class Router {
     for (const id of this.#view.preferenceList(call.slot)) {
       const member = this.#view.member(id);
       const link = member && this.#links.get(member.address);
-      const isLost = link?.failure !== undefined && link.usedMs > Number.NEGATIVE_INFINITY;
+      const isLost = link?.dial.failure !== undefined && link.load.usedMs > Number.NEGATIVE_INFINITY;
       if (link?.phase === "up" || isLost) return link !== chosen;
     }
     return false;
@@ -147,7 +147,7 @@ export class Router {
     const links: NodeLink[] = [];
     for (const id of list) {
       const link = this.#linkTo(id, nowMs);
-      if (link?.phase !== "up" || link.isAvoided(nowMs)) continue;
+      if (link?.phase !== "up" || link.health.isAvoided(nowMs)) continue;
       if (this.#view.isHealthy(id) && call?.hasTried(link) !== true) links.push(link);
     }
     if (links.length < 2) return links[0];
@@ -168,7 +168,7 @@ export class Router {
     for (let step = 0; step < up.length; step++) {
       const link = up[(call.slot + step) % up.length];
       if (link === undefined || !isOther(link) || call.hasTried(link)) continue;
-      if (!link.isAvoided(nowMs)) return link;
+      if (!link.health.isAvoided(nowMs)) return link;
       if (!isAwaiting(call, link)) silent ??= link;
     }
     return silent;
@@ -181,6 +181,6 @@ function isAwaiting(call: Call, link: NodeLink): boolean {
 }
 
 /** An estimate of the wait for one more call on the link. */
-function costOf({ meanLatency, inFlight }: NodeLink): number {
-  return meanLatency.ms * (inFlight + 1);
+function costOf({ health, load }: NodeLink): number {
+  return health.meanLatency.ms * (load.inFlight + 1);
 }

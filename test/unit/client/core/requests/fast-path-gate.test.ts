@@ -3,7 +3,7 @@ import { CallQueue } from "../../../../../src/client/core/flow-control/call-queu
 import { FastPathGate } from "../../../../../src/client/core/requests/fast-path-gate.ts";
 
 const nodeWith = (peakDelayMs: number) => [
-  { peakDelayMs, inFlight: 0, lastHeardMs: 0, queue: new CallQueue(), warmUpSets: 0 },
+  { health: { peakDelayMs, lastHeardMs: 0 }, load: { inFlight: 0, queue: new CallQueue() }, warmUpSets: 0 },
 ];
 
 describe("FastPathGate", () => {

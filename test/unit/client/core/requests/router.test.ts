@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../../../../../src/base/hashing/prng.ts";
 import type { MemberId, Slot } from "../../../../../src/base/ids.ts";
 import type { ConnectionPool } from "../../../../../src/client/core/links/connection-pool.ts";
-import { NodeLink } from "../../../../../src/client/core/links/node-link.ts";
+import { LinkHealth } from "../../../../../src/client/core/links/link-health.ts";
 import type { TopologyView } from "../../../../../src/client/core/links/topology-view.ts";
 import { Router } from "../../../../../src/client/core/requests/router.ts";
 
@@ -13,12 +13,14 @@ const WELL = { phase: "up", isResponsive: true, isEjected: false, isHealthy: tru
 function routerWith(first: Partial<typeof WELL>): { readonly router: Router; readonly links: object[] } {
   const states = [{ ...WELL, ...first }, WELL, WELL];
   const links = states.map(({ phase, isResponsive, isEjected }) => ({
-    isEjected: () => isEjected,
-    isAvoided: NodeLink.prototype.isAvoided,
     phase,
-    isResponsive,
-    meanLatency: { ms: 1 },
-    inFlight: 0,
+    health: {
+      isEjected: () => isEjected,
+      isAvoided: LinkHealth.prototype.isAvoided,
+      isResponsive,
+      meanLatency: { ms: 1 },
+    },
+    load: { inFlight: 0 },
   }));
   const ids = links.map((_, index) => `${index}` as MemberId);
   const view = {
