@@ -6,7 +6,7 @@ import {
   type CacheErrorOptions,
   cacheErrorWithoutStack,
 } from "../../base/errors.ts";
-import { RETRY_AFTER_MS } from "../core/flow-control/load-shedding.ts";
+import { RETRY_AFTER_MS } from "../core/requests/load-shedding.ts";
 
 /**
  * Adds a default `retryAfterMs` to an ERR_OVERLOADED that has none, because callers rely on that field. It is

@@ -29,13 +29,13 @@ import type {
   TroubleCounts,
 } from "../contract/state-machine-types.ts";
 import { requestBytes } from "../flow-control/link-load.ts";
-import { leavesQueueTooLate } from "../flow-control/load-shedding.ts";
 import type { ConnectionPool } from "../links/connection-pool.ts";
 import { ATTEMPT_MS_PER_CALL_BEFORE, ATTEMPT_MS_TOTAL_MAX } from "../links/link-health.ts";
 import type { NodeLink } from "../links/node-link.ts";
 import type { TopologyView } from "../links/topology-view.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
 import { FastPathWrite } from "./fast-path-write.ts";
+import { leavesQueueTooLate } from "./load-shedding.ts";
 import { CONTENDED_ROUNDS } from "./overdue-attempts.ts";
 import { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";

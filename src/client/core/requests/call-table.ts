@@ -16,7 +16,6 @@ import type {
   TroubleCounts,
 } from "../contract/state-machine-types.ts";
 import type { ClientTiming } from "../contract/timeouts-and-limits.ts";
-import { LoadShedding } from "../flow-control/load-shedding.ts";
 import { HEDGES, RETRIES, RetryBudget } from "../flow-control/retry-budget.ts";
 import type { ConnectionPool } from "../links/connection-pool.ts";
 import type { TopologyView } from "../links/topology-view.ts";
@@ -24,6 +23,7 @@ import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
 import type { FastPathWrite } from "./fast-path-write.ts";
 import { type FallbackReason, FastPathWrites } from "./fast-path-writes.ts";
+import { LoadShedding } from "./load-shedding.ts";
 import { ReadGroup } from "./read-group.ts";
 import type { RecentWrites } from "./recent-writes.ts";
 import { RetryPolicy } from "./retry-policy.ts";

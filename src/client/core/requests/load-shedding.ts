@@ -5,7 +5,7 @@ import { type CacheError, cacheErrorWithoutStack } from "../../../base/errors.ts
 import type { CallRequest } from "../contract/state-machine-types.ts";
 import type { ConnectionPool } from "../links/connection-pool.ts";
 import type { NodeLink } from "../links/node-link.ts";
-import type { Call } from "../requests/call.ts";
+import type { Call } from "./call.ts";
 
 /**
  * Once this many calls are queued in the client, a new call is rejected if the queue of its node is slow. A
