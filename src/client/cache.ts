@@ -1,5 +1,5 @@
-// The public `Cache` API and its documentation. Calls on one key are implemented in `calls/`, and the others in
-// `features/`. Routing, failover and deadlines are in `core/`.
+// The public `Cache` API and its documentation. Calls on one key are implemented in `calls/`, and the others
+// in `features/`. Routing, failover and deadlines are in `core/`.
 
 import { DEFAULT_TTL_MS } from "../base/default-ttl.ts";
 import { slotOfKey } from "../base/hashing/hash.ts";

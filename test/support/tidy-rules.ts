@@ -86,15 +86,39 @@ export const CORE_ROWS: readonly (readonly string[])[] = [
 ];
 const CORE_CONTRACT = ["messages", "shared", "state-machine", "events", "options"];
 
-const rowOf = (part: string): number => CORE_ROWS.findIndex((row) => row.includes(part));
+/** The folders of the client, in the same way. "" stands for the files directly in the tree. */
+const CLIENT_ROWS: readonly (readonly string[])[] = [
+  ["values"],
+  ["core/contract"],
+  ["core/flow-control"],
+  ["core/links"],
+  ["core/requests"],
+  ["core"],
+  ["driver"],
+  ["calls"],
+  ["bulk", "collections", "events", "loading", "locks", "near", "transactions"].map(
+    (name) => `features/${name}`,
+  ),
+  [""],
+];
+
+/** The trees below `src` whose parts are ordered. */
+export const ORDERED_TREES: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  core: CORE_ROWS,
+  client: CLIENT_ROWS,
+};
+
+const rowOf = (tree: string, part: string): number =>
+  ORDERED_TREES[tree]!.findIndex((row) => row.includes(part));
 
 /**
- * Whether one part of core may import another. Only `liveness` and later rows may import `membership`. As an
- * exception, `contract` may import `store`.
+ * Whether one part of a tree may import another. A folder that has no row may neither import nor be imported.
+ * In core, only `liveness` and later rows may import `membership`, and `contract` may import `store`.
  */
-function mayImport(from: string, to: string): boolean {
-  if (to === "membership") return rowOf(from) >= rowOf("liveness");
-  return rowOf(to) < rowOf(from) || (from === "contract" && to === "store");
+function mayImport(tree: string, from: string, to: string): boolean {
+  const [fromRow, toRow] = [rowOf(tree, from), rowOf(tree, to)];
+  if (tree === "core" && to === "membership") return fromRow >= rowOf(tree, "liveness");
+  return (toRow >= 0 && toRow < fromRow) || (tree === "core" && from === "contract" && to === "store");
 }
 
 /** The npm packages that each of the deterministic, I/O-free layers may import. */
@@ -215,15 +239,16 @@ const layering: Rule = (file) => {
   });
 };
 
-const coreParts: Rule = (file) => {
-  const from = corePartOf(file.path);
-  if (from === undefined) return [];
-  return relativeImports(file).flatMap(({ target, offset }) => {
-    const to = corePartOf(target);
-    if (to === undefined || to === from || mayImport(from, to)) return [];
-    return [at(file, offset, `core's ${from} may not import ${target}`)];
+const orderOfParts: Rule = (file) =>
+  Object.keys(ORDERED_TREES).flatMap((tree) => {
+    const from = partOf(tree, file.path);
+    if (from === undefined) return [];
+    return relativeImports(file).flatMap(({ target, offset }) => {
+      const to = partOf(tree, target);
+      if (to === undefined || to === from || mayImport(tree, from, to)) return [];
+      return [at(file, offset, `${posix.join(tree, from)} may not import ${target}`)];
+    });
   });
-};
 
 const importForm: Rule = (file) =>
   findImports(file).flatMap(({ specifier, offset }) => {
@@ -234,9 +259,9 @@ const importForm: Rule = (file) =>
     return [];
   });
 
-const purity: Rule = (file, files) => {
+const purity: Rule = (file) => {
   const layer = layerOf(file.path);
-  if (!isPure(file.path, files)) return [];
+  if (!isPure(file.path)) return [];
   const allowed = PURE_PACKAGES[layer ?? ""] ?? [];
   const packages = findImports(file).flatMap(({ specifier, offset }) =>
     specifier === undefined || specifier.startsWith(".") || allowed.includes(specifier)
@@ -260,9 +285,8 @@ const TIMERS = /(?<![.\w$#])(?:(?:set|clear)(?:Timeout|Interval|Immediate)|queue
 const CLOCKS =
   /(?<![.\w$#])(?:Date\s*\.\s*now\b|new\s+Date\s*\(\s*\)|performance\b|process\s*\.\s*(?:hrtime|nextTick)\b)/g;
 
-const realTime: Rule = (file, files) => {
-  if (!file.path.startsWith("src/") || TIME_SOURCES.includes(file.path) || isPure(file.path, files))
-    return [];
+const realTime: Rule = (file) => {
+  if (!file.path.startsWith("src/") || TIME_SOURCES.includes(file.path) || isPure(file.path)) return [];
   // Exempt: the dashboard page runs in a browser, and benchmarks run only in the CLI's own processes.
   if (/^src\/(?:dashboard\/page|benchmarks)\//.test(file.path)) return [];
   const lists = file.withoutComments.matchAll(/import\s*\{([^}]*)\}\s*from\s*"[^"]*\/real-timers\.ts"/g);
@@ -305,7 +329,7 @@ const noHoles: Rule = (file) =>
 
 const RULES: readonly Rule[] = [
   layering,
-  coreParts,
+  orderOfParts,
   importForm,
   purity,
   realTime,
@@ -323,30 +347,24 @@ function layerOf(path: string): string | undefined {
   return layer !== undefined && layer in LAYERS ? layer : undefined;
 }
 
+/** The part of the tree that holds the file; `undefined` for a file outside the tree. */
+function partOf(tree: string, path: string): string | undefined {
+  if (tree === "core") return corePartOf(path);
+  return path.startsWith(`src/${tree}/`) ? path.split("/").slice(2, -1).join("/") : undefined;
+}
+
 function corePartOf(path: string): string | undefined {
   const match = /^src\/core\/(?:([^/]+)\/|([^/]+)\.ts$)/.exec(path);
   if (match === null) return undefined;
   const [, folder, file] = match;
   if (CORE_CONTRACT.includes((folder ?? file)!)) return "contract";
   const part = folder ?? (file === "node-core" ? file : "");
-  return rowOf(part) >= 0 ? part : "helpers";
+  return rowOf("core", part) >= 0 ? part : "helpers";
 }
 
-/** Whether the file must be deterministic: base, core, wire, and the client core with its client imports. */
-function isPure(path: string, files: readonly File[]): boolean {
-  if (/^src\/(?:base|core|wire|hosting\/machine)\//.test(path)) return true;
-  if (!path.startsWith("src/client/")) return false;
-  const reached = new Set<string>();
-  const waiting = files.filter((file) => file.path.startsWith("src/client/core/client-core"));
-  for (let file = waiting.pop(); file !== undefined; file = waiting.pop()) {
-    if (reached.has(file.path)) continue;
-    reached.add(file.path);
-    const targets = relativeImports(file).map(({ target }) => target);
-    waiting.push(
-      ...files.filter((each) => each.path.startsWith("src/client/") && targets.includes(each.path)),
-    );
-  }
-  return reached.has(path);
+/** Whether the file must be deterministic. */
+function isPure(path: string): boolean {
+  return /^src\/(?:base|core|wire|client\/core|hosting\/machine)\//.test(path);
 }
 
 function relativeImports(file: File): { readonly target: string; readonly offset: number }[] {

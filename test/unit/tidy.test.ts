@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ROOT } from "../support/ensure-built.ts";
-import { readSources, type Sources } from "../support/source-rules.ts";
+import { readSources } from "../support/source-rules.ts";
 import { findImports, scanSource } from "../support/source-text.ts";
 import {
   CORE_ROWS,
@@ -14,14 +14,13 @@ import {
   checkSources,
   checkTests,
   findCycles,
+  ORDERED_TREES,
   type PackageManifest,
 } from "../support/tidy-rules.ts";
 
 /** Returns the rule violations in a file that consists of a valid header comment and `body`. */
-function violationsIn(path: string, body: string, others: Sources = new Map()): string[] {
-  return checkSources(new Map([[path, `// Planted.\n${body}\n`], ...others])).filter((line) =>
-    line.startsWith(path),
-  );
+function violationsIn(path: string, body: string): string[] {
+  return checkSources(new Map([[path, `// Planted.\n${body}\n`]])).filter((line) => line.startsWith(path));
 }
 
 describe("The project", () => {
@@ -128,6 +127,19 @@ describe("The layering rule", () => {
     expect(violationsIn(path, `import type { X } from "${specifier}";`)).toEqual([]);
   });
 
+  test.each([
+    ["src/client/core/flow-control/a.ts", "../links/node-link.ts"],
+    ["src/client/core/requests/a.ts", "../client-core.ts"],
+    ["src/client/core/a.ts", "../driver/waiters.ts"],
+    ["src/client/driver/a.ts", "../features/near/near-cache.ts"],
+    ["src/client/calls/a.ts", "../cache.ts"],
+    ["src/client/features/locks/a.ts", "../loading/options.ts"],
+    ["src/client/unlisted/a.ts", "../values/shapes.ts"],
+    ["src/client/a.ts", "./unlisted/a.ts"],
+  ])("refuses within the client that %s imports %s", (path, specifier) => {
+    expect(violationsIn(path, `import type { X } from "${specifier}";`).join()).toContain("may not import");
+  });
+
   test("refuses imports that cannot be followed", () => {
     expect(violationsIn("src/io/a.ts", "await import(name);").join()).toContain("plain string");
     expect(violationsIn("src/io/a.ts", "await import(`./${name}.ts`);").join()).toContain("plain string");
@@ -188,14 +200,9 @@ describe("The purity rule", () => {
     }
   });
 
-  test("finds it in what the client's core imports, however far, and not in the client's shell", () => {
-    const core = new Map([
-      ["src/client/core/client-core.ts", '// Core.\nimport { a } from "./a.ts";\n'],
-      ["src/client/a.ts", '// A.\nimport type { B } from "./b.ts";\n'],
-    ]);
-
-    expect(violationsIn("src/client/b.ts", "Date.now();", core)).toHaveLength(1);
-    expect(violationsIn("src/client/shell.ts", "new WeakRef(a);", core)).toEqual([]);
+  test("finds it in all folders of the client's core, and not in its driver", () => {
+    expect(violationsIn("src/client/core/links/b.ts", "Date.now();")).toHaveLength(1);
+    expect(violationsIn("src/client/driver/shell.ts", "new WeakRef(a);")).toEqual([]);
     expect(violationsIn("src/io/time/clock.ts", "Date.now();")).toEqual([]);
   });
 
@@ -252,6 +259,15 @@ test("architecture.md lists the core's folders in the order of their imports", (
     "shared",
     ...CORE_ROWS.flat().filter((part) => folders.includes(part)),
   ]);
+});
+
+test("architecture.md lists the client's folders in the order of their imports", () => {
+  const table =
+    /`src\/client`, lowest first(.*?)\n\n/s.exec(readFileSync("docs/architecture.md", "utf8"))?.[1] ?? "";
+  const listed = [...table.matchAll(/^\| `([\w/-]+)` /gm)].map(([, folder]) => folder);
+  const folders = ORDERED_TREES.client!.flat().map((part) => part.replace(/^features.*/, "features"));
+
+  expect(listed).toEqual([...new Set(folders)].filter((folder) => folder !== ""));
 });
 
 describe("The rule on timers and clocks", () => {

@@ -1,3 +1,5 @@
+// The calls of `Cache` that read one key. `cache.ts` documents them.
+
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/shared/entry-metadata.ts";

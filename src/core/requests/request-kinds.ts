@@ -1,7 +1,8 @@
 // One row for each kind of client request: its reply, permission, capability, metric and effect on caches.
 //
 // A new request needs a type (`messages/requests.ts`), a layout (`wire/schema.ts`), a row here and a handler
-// (`node/client-dispatcher.ts`). To send it, add it to `CallRequest` (`client/core/contract/state-machine-types.ts`).
+// (`node/client-dispatcher.ts`). To send it, add it to `CallRequest`
+// (`client/core/contract/state-machine-types.ts`).
 
 import type { Grants } from "../../base/connection/acl-grants.ts";
 import {

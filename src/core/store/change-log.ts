@@ -1,5 +1,5 @@
-// Change log for near-cache invalidation (`client/features/near`). Each client polls for the changes since its
-// previous poll. So nodes keep no per-client state, the cost of a write does not depend on the number of
+// Change log for near-cache invalidation (`client/features/near`). Each client polls for the changes since
+// its previous poll. So nodes keep no per-client state, the cost of a write does not depend on the number of
 // clients, and a slow client does not delay the others.
 //
 // A change is logged as the hash of its key, and only for slots whose first replica is this node. An

@@ -1,6 +1,6 @@
-// Callers with a near cache (`client/features/near`). One client writes rising numbers, and two others read them
-// through their near caches. Invariants, checked on virtual time: a near cache hit is within the staleness
-// bound, and is never older than a value that the same client has already read.
+// Callers with a near cache (`client/features/near`). One client writes rising numbers, and two others read
+// them through their near caches. Invariants, checked on virtual time: a near cache hit is within the
+// staleness bound, and is never older than a value that the same client has already read.
 
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";

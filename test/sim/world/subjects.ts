@@ -70,7 +70,9 @@ export const createClientWith =
     );
   };
 
-/** Creates a client that sends its sets directly to all replicas (`client/core/requests/fast-path-writes.ts`). */
+/**
+ * Creates a client that sends its sets directly to all replicas (`client/core/requests/fast-path-writes.ts`).
+ */
 export const createDirectClient = createClientWith({});
 const createFormerClient = createClientWith({ directBytesMax: 0 });
 /** Creates the default client. One in four sends all sets through a coordinator, as older clients do. */

@@ -1,4 +1,5 @@
-// The load that a client puts on one node: the requests in flight, their window, and the calls that wait for it.
+// The load that a client puts on one node: the requests in flight, their window, and the calls that wait for
+// it.
 
 import { changeBytes } from "../../../core/replica/compute-write-effect.ts";
 import type { CallRequest, GetOptions } from "../contract/state-machine-types.ts";

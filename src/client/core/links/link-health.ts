@@ -1,5 +1,5 @@
-// What a client knows of one node's health: when it was last heard from, and how fast it answers. The failover
-// table (`requests/overdue-attempts.ts`) and the router read it.
+// What a client knows of one node's health: when it was last heard from, and how fast it answers. The
+// failover table (`requests/overdue-attempts.ts`) and the router read it.
 
 import {
   PATIENCE_MS,

@@ -1,5 +1,5 @@
-// A client's link to one address: its connection, and the three parts that say when to dial the node, how much
-// to send it, and whether it is healthy.
+// A client's link to one address: its connection, and the three parts that say when to dial the node, how
+// much to send it, and whether it is healthy.
 
 import type { RingId } from "../../../base/ids.ts";
 import { NO_LANE } from "../../../core/cluster/version-lanes.ts";

@@ -15,7 +15,7 @@ const PAGES = [
   { file: "testing.md", title: "Test clusters", pattern: /^testing\// },
   { file: "node.md", title: "Embedded nodes", pattern: /^(embedded |server\/|core\/options )/ },
   { file: "status.md", title: "Node status and events", pattern: /^core\/(?!messages\/values )|^base\/ids / },
-  { file: "options.md", title: "Client options", pattern: /Options$|\/(options|arguments) / },
+  { file: "options.md", title: "Client options", pattern: /Options$|\/(options|arguments|client-settings) / },
   { file: "types.md", title: "Objects, results and errors", pattern: /./ },
 ] as const;
 
