@@ -19,7 +19,7 @@ import { type Configuration, unmetSettings } from "../machine/replacement-rules.
 const UNREAD_BYTES_MAX = 1024 * 1024;
 /** How many users are asked for each lookup, since one may be busy. */
 const LOOKUP_USERS = 2;
-/** A user's own lookup times out after 2 s. */
+/** The time allowed for each lookup in flight. A user runs them in turn, and gives each 2 s. */
 const LOOKUP_MS_MAX = 2_500;
 
 /** Warnings that a sleeping laptop causes. They matter only to a node with peers. */
@@ -140,7 +140,7 @@ export class HostUsers {
       channel.send({ kind: "lookUp", id, host });
     const late = (): Error =>
       new CacheError("ERR_UNREACHABLE", `${host}: the application did not look it up in time`);
-    const result = await withTimeout(answer.promise, LOOKUP_MS_MAX, late).finally(() =>
+    const result = await withTimeout(answer.promise, LOOKUP_MS_MAX * this.#lookups.size, late).finally(() =>
       this.#lookups.delete(id),
     );
     if ("code" in result) throw errorOf(result);

@@ -42,7 +42,7 @@ interface Lookup {
 /** In the order of their turns. */
 const lookups = new Map<string, Lookup>();
 /** The queries that hold a thread. One can outlast its lookup, if another has answered that. */
-const queries = new Set<{ readonly untilMs: number }>();
+const queries = new Set<{ readonly startMs: number }>();
 /**
  * Until when a name gets no further query beside another, because its last one got no fast answer. A probe
  * can be wrong if the system has other sources of names.
@@ -54,7 +54,7 @@ export const sharedLookup: LookupFunction = (name, options, callback) => {
   const nowMs = monotonicMs();
   for (const [key, { untilMs }] of lookups) if (untilMs <= nowMs) lookups.delete(key);
   for (const [key, untilMs] of barredUntilMs) if (untilMs <= nowMs) barredUntilMs.delete(key);
-  for (const held of queries) if (held.untilMs <= nowMs) queries.delete(held);
+  for (const held of queries) if (held.startMs + LOOKUP_MS_MAX <= nowMs) queries.delete(held);
   const key = keyOf(name, options);
   const lookup = lookups.get(key) ?? newLookup(name, options, nowMs);
   if (!lookups.has(key)) {
@@ -71,6 +71,12 @@ export const sharedLookup: LookupFunction = (name, options, callback) => {
 /** Ends the reuse of an answer. Call it from the callback that received the answer. */
 export function forgetLookup(name: string, options: LookupOptions): void {
   lookups.delete(keyOf(name, options));
+}
+
+/** For how long the oldest query in flight has held up the others; `Infinity` if there is none. */
+export function oldestQueryAgeMs(): number {
+  const [oldest] = queries;
+  return monotonicMs() - (oldest?.startMs ?? Number.NEGATIVE_INFINITY);
 }
 
 function keyOf(name: string, options: LookupOptions): string {
@@ -111,7 +117,7 @@ async function queryBeside(lookup: Lookup, state: Lookup["state"]): Promise<void
 }
 
 async function query(lookup: Lookup): Promise<void> {
-  const held = { untilMs: monotonicMs() + LOOKUP_MS_MAX };
+  const held = { startMs: monotonicMs() };
   lookup.state = lookup.state === "waiting" ? "queried" : "repeated";
   queries.add(held);
   const answer = await new Promise<Answer>((resolve) =>

@@ -2,10 +2,11 @@
 
 import type { LookupAddress } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
-import { forgetLookup, sharedLookup } from "../../io/network/shared-lookup.ts";
+import { forgetLookup, oldestQueryAgeMs, sharedLookup } from "../../io/network/shared-lookup.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
-const LOOKUP_MS_MAX = 2_000;
+/** The limit for each query. Lookups take turns, so one that waits behind slow ones may take longer. */
+const QUERY_MS_MAX = 2_000;
 /** A DNS name with more addresses than this is rejected. */
 const NAME_ADDRESSES_MAX = 256;
 const OPTIONS = Object.freeze({ all: true, verbatim: true });
@@ -19,10 +20,13 @@ export function lookUp(host: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     const fail = (problem: string) => reject(new CacheError("ERR_UNREACHABLE", `${host}: ${problem}`));
     let isLate = false;
-    const timer = setTimeout(() => {
-      isLate = true;
-      fail(`the DNS lookup timed out after ${LOOKUP_MS_MAX} ms`);
-    }, LOOKUP_MS_MAX);
+    const checkLate = (): void => {
+      const restMs = QUERY_MS_MAX - oldestQueryAgeMs();
+      isLate = restMs <= 0;
+      if (isLate) fail(`the DNS lookup timed out after ${QUERY_MS_MAX} ms`);
+      else timer = setTimeout(checkLate, restMs);
+    };
+    let timer = setTimeout(checkLate, QUERY_MS_MAX);
     const onEnd = (error: NodeJS.ErrnoException | null, found: readonly LookupAddress[]): void => {
       if (isLate) return;
       clearTimeout(timer);

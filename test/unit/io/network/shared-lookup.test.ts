@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import * as probe from "../../../../src/io/network/lookup-probe.ts";
 import { sharedLookup } from "../../../../src/io/network/shared-lookup.ts";
 import * as clock from "../../../../src/io/time/clock.ts";
+import * as timers from "../../../../src/io/time/real-timers.ts";
 import { lookUp } from "../../../../src/server/links/dns.ts";
 
 /** Replaces the clock, and the name server by one that answers on request. */
@@ -94,10 +95,34 @@ test("lookUp returns a slow answer only once, because each result counts as evid
   expect([await first, await second]).toEqual([["10.0.0.1"], ["10.0.0.2"]]);
 });
 
+test("lookUp waits for its turn behind slow queries, but not behind a silent one", async () => {
+  const server = nameServer(() => false);
+  vi.spyOn(timers, "setTimeout");
+  const passTo = (nowMs: number): void => {
+    server.nowMs = nowMs;
+    for (const [callback] of vi.mocked(timers.setTimeout).mock.calls.splice(0)) callback();
+  };
+  const results = Promise.allSettled(["1", "2", "3", "4"].map((name) => lookUp(`${name}.turn.test`)));
+
+  for (const index of [0, 1]) {
+    passTo(1_500 * (index + 1));
+    await server.answer(index, "10.0.0.1");
+  }
+  passTo(5_000);
+
+  expect((await results).map(({ status }) => status)).toEqual([
+    "fulfilled",
+    "fulfilled",
+    "rejected",
+    "rejected",
+  ]);
+});
+
 test("lookUp returns an answer that came too late for the previous call", async () => {
   const server = nameServer();
-  await expect(lookUp("late.test")).rejects.toThrow("timed out");
+  const first = lookUp("late.test");
   server.nowMs = 3_000;
+  await expect(first).rejects.toThrow("timed out");
   await server.answer(0, "10.0.0.1");
 
   expect(await lookUp("late.test")).toEqual(["10.0.0.1"]);
