@@ -11,6 +11,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Histogram } from "../src/base/structures/histogram.ts";
+import { parsePositive, parsePositiveInteger, parseSize } from "../src/benchmarks/arguments.ts";
 import { cpuMicrosOf } from "../src/benchmarks/load/cpu-time.ts";
 import { startRingholdNodes } from "../src/benchmarks/peers/start-servers.ts";
 import { CacheError, connect } from "../src/index.ts";
@@ -26,10 +27,10 @@ const { values: args } = parseArgs({
     outstanding: { type: "string", default: "256" },
   },
 });
-const ENTRIES = Number(args.entries);
-const VALUE_SIZE = Number(args.value);
-const SECONDS = Number(args.seconds);
-const OUTSTANDING = Number(args.outstanding);
+const ENTRIES = parsePositiveInteger("entries", args.entries);
+const VALUE_SIZE = parseSize("value", args.value);
+const SECONDS = parsePositive("seconds", args.seconds);
+const OUTSTANDING = parsePositiveInteger("outstanding", args.outstanding);
 const FILL_BATCH = 256;
 const FILL_BATCHES_OUTSTANDING = 3;
 /** How long a caller backs off after an overload error or a timeout. */

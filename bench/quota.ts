@@ -13,6 +13,7 @@ import { existsSync, mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/hashing/prng.ts";
+import { parsePositive, parseSecondsAsMs } from "../src/benchmarks/arguments.ts";
 import { type CpuStatus, throttledShare } from "../src/core/status.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { findFreePorts } from "../src/local/free-port.ts";
@@ -35,7 +36,8 @@ const { values } = parseArgs({
     command: { type: "string", default: commandFile() },
   },
 });
-const cores = Number(values.cpu);
+const cores = parsePositive("cpu", values.cpu);
+const phase = { ms: parseSecondsAsMs("phase", values.phase), rate: parsePositive("rate", values.rate) };
 const prng = new Prng(1);
 const addresses = (await findFreePorts(3)).map((port) => `127.0.0.1:${port}`);
 const groups: string[] = [];
@@ -87,7 +89,7 @@ function readCounters(): CpuStatus[] {
 
 async function runPhase(name: string, cache: Cache): Promise<void> {
   const before = readCounters();
-  const load = { ms: 1_000 * Number(values.phase), rate: Number(values.rate), make: () => call(cache) };
+  const load = { ...phase, make: () => call(cache) };
   const { times, failed } = await callAtRate(load);
   const throttled = readCounters().map((after, at) => Math.round(100 * throttledShare(before[at]!, after)));
   const [p50, p99] = [50, 99].map((percent) => times.percentileMs(percent).toFixed(1).padStart(6));

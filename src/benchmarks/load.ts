@@ -11,6 +11,7 @@ import { parseJoinUrl } from "../base/connection/cluster-url.ts";
 import { redact } from "../base/text/redact.ts";
 import {
   oneOf,
+  parseNodeCount,
   parsePositive,
   parsePositiveInteger,
   parseReplicas,
@@ -27,8 +28,6 @@ import type { Work } from "./load/workload.ts";
 import { type Servers, startRingholdNodes } from "./peers/start-servers.ts";
 import { LOAD_USAGE } from "./usage.ts";
 
-/** The maximum number of nodes in a local cluster. */
-const NODES_MAX = 64;
 /** More client processes are refused: each takes memory, and all run on this machine. */
 const PROCESSES_MAX = 64;
 
@@ -99,7 +98,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
     work,
     write: oneOf("write", values.write, ["async", "quorum", "all"] as const),
     timeoutMs: values.timeout === undefined ? undefined : parseSecondsAsMs("timeout", values.timeout),
-    nodes: parsePositiveInteger("nodes", values.nodes, NODES_MAX),
+    nodes: parseNodeCount(values.nodes),
     replicas: parseReplicas(values.replicas),
     servers: readServers(client, values.server),
     isJson: values.json,

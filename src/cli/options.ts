@@ -10,7 +10,7 @@ import {
   parseJoinUrl,
   type UrlProblem,
 } from "../base/connection/cluster-url.ts";
-import { parseBytes, parseCount, parseDurationSetting } from "../base/text/units.ts";
+import { parseBytes, parseCount, parseDurationSetting, remarkOnCount } from "../base/text/units.ts";
 import { isFlagSet } from "./env-flags.ts";
 import { UsageError } from "./errors.ts";
 import { printNote } from "./output/output.ts";
@@ -62,8 +62,10 @@ export function environmentName(longFlag: string): string {
 /** Parses a count such as `50m`, `200k` or `1_500`. */
 export function amount(text: string): number {
   const value = parseCount(text);
-  if (value !== undefined) return value;
-  throw new InvalidArgumentError('It must be a count such as "200k" or "50m".');
+  if (value === undefined) throw new InvalidArgumentError('It must be a count such as "200k" or "50m".');
+  const remark = remarkOnCount(text);
+  if (remark !== undefined) printNote(remark);
+  return value;
 }
 
 /** Returns a parser for integers from `min` to `max`, inclusive. */

@@ -5,7 +5,7 @@ import { choosePorts, nextPort, portsFrom, portsOf } from "./cluster-ports.ts";
 import type { ClusterRecord } from "./cluster-record.ts";
 import { LocalClusterError, type NodeEntry, type NodeHost } from "./state-directory.ts";
 
-const NODES_MAX = 64;
+export const NODES_MAX = 64;
 
 /** Returns the nodes of a new cluster. @throws {LocalClusterError} for a bad count, or a port in use */
 export async function planNodes(

@@ -5,6 +5,8 @@ const DURATION_UNITS_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_0
 const SIZE = /^(\d+(?:\.\d+)?)\s*(?:([kmg])i?)?b?$/i;
 const SIZE_UNITS = { b: 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 } as const;
 const COUNT = /^([\d_.,]+)\s*([kmbg]?)$/i;
+/** Commas that separate thousands, also in the Indian way (10,00,000). Others make a list, or a decimal. */
+const GROUPED = /^[1-9]\d{0,2}(?:,\d{2})*(?:,\d{3})+(?:\.\d+)?$/;
 const COUNT_UNITS: Readonly<Record<string, number>> = { "": 1, k: 1e3, m: 1e6, b: 1e9, g: 1e9 };
 
 /** Parses a duration (`"250ms"`, `"30s"`, `"5m"`, `"2h"`, `"1d"`) to milliseconds; `undefined` if invalid. */
@@ -36,11 +38,19 @@ export function parseBytes(text: string): number | undefined {
   return Math.floor(Number(match[1]) * SIZE_UNITS[unit]);
 }
 
-/** Parses a count (`"50m"`, `"1.5k"`, `"1_500"`; powers of 1000); `undefined` if invalid. */
+/** Parses a count (`"50m"`, `"1.5k"`, `"1_500"`, `"20,000"`; powers of 1000); `undefined` if invalid. */
 export function parseCount(text: string): number | undefined {
   const [, digits = "", unit = ""] = COUNT.exec(text.trim()) ?? [];
+  if (digits.includes(",") && !GROUPED.test(digits)) return undefined;
   const count = Number(digits.replaceAll(/[_,]/g, "") || Number.NaN) * COUNT_UNITS[unit.toLowerCase()]!;
   return count <= Number.MAX_SAFE_INTEGER ? Math.round(count) : undefined;
+}
+
+/** Returns a remark for the user if a valid count may have been meant as a list, such as `64,128`. */
+export function remarkOnCount(text: string): string | undefined {
+  const count = parseCount(text);
+  if (count === undefined || !text.includes(",") || text.includes(",0")) return undefined;
+  return `${text} is read as the one number ${count}, not as a list`;
 }
 
 /** Formats a size for display, such as `"1.5 MiB"`. */

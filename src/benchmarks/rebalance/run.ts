@@ -15,7 +15,15 @@ import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { commandFile } from "../../local/node-process.ts";
-import { oneOf, parsePositiveInteger, parseReplicas, parseSecondsAsMs, parseSize } from "../arguments.ts";
+import {
+  oneOf,
+  parseNodeCount,
+  parsePositiveInteger,
+  parseReplicas,
+  parseSecondsAsMs,
+  parseSize,
+  tell,
+} from "../arguments.ts";
 import { endingWithThisProcess } from "../leftovers.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
@@ -161,7 +169,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
     const settings: Settings = {
       keys: parsePositiveInteger("keys", values.keys),
       valueBytes: parseSize("value-bytes", values["value-bytes"]),
-      nodes: parsePositiveInteger("nodes", values.nodes),
+      nodes: parseNodeCount(values.nodes),
       copies: parseReplicas(values.replicas ?? values.copies),
       rate: parsePositiveInteger("rate", values.rate),
       steps: values.steps.split(",").map((step) => oneOf("steps", step.trim(), STEPS)),
@@ -190,8 +198,4 @@ function commit(): string {
   } catch {
     return "unknown";
   }
-}
-
-function tell(line: string): void {
-  process.stderr.write(`${line}\n`);
 }

@@ -1,6 +1,12 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
-import { parsePositiveInteger, parseSecondsAsMs, parseSize } from "../../../src/benchmarks/arguments.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import {
+  parseNodeCount,
+  parsePositive,
+  parsePositiveInteger,
+  parseSecondsAsMs,
+  parseSize,
+} from "../../../src/benchmarks/arguments.ts";
 
 test("the parsers of benchmark flags return the same value with and without a unit", () => {
   fc.assert(
@@ -15,10 +21,28 @@ test("the parsers of benchmark flags return the same value with and without a un
   );
 });
 
-test.each(["", "0", "-1", "3x", "k", "Infinity"])(
+test.each(["", "0", "-1", "3x", "k", "Infinity", "4,8", "5,10,50", "1000,2000", "1,5k", "0,500", "5,"])(
   "the parsers of benchmark flags refuse %j by the flag's name",
   (text) => {
-    for (const parse of [parsePositiveInteger, parseSize, parseSecondsAsMs])
+    for (const parse of [parsePositive, parsePositiveInteger, parseSize, parseSecondsAsMs])
       expect(() => parse("flag", text)).toThrow(/^--flag must be/);
   },
 );
+
+test("parsePositiveInteger says how it reads a count that may be a list, and only then", () => {
+  const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+
+  const counts = ["64,128", "1,000,000", "64128"].map((text) => parsePositiveInteger("outstanding", text));
+
+  expect(counts).toEqual([64_128, 1_000_000, 64_128]);
+  expect(write.mock.calls).toEqual([["note: 64,128 is read as the one number 64128, not as a list\n"]]);
+});
+
+test.each([
+  ["4,8", "ringhold bench ring"],
+  ["10,100", "ringhold bench ring"],
+  ["65", "from 1 to 64"],
+])("parseNodeCount refuses %s, and says '%s'", (text, advice) => {
+  expect(() => parseNodeCount(text)).toThrow(advice);
+});

@@ -99,12 +99,13 @@ describe("amount", () => {
     ["1.5 b", 1.5e9],
     ["1_500", 1_500],
     ["20,000", 20_000],
+    ["10,00,000", 1e6],
     ["0", 0],
   ])("reads %s", (text, count) => {
     expect(amount(text)).toBe(count);
   });
 
-  test.each(["", "m", "many", "-5", "5x", "1.2.3", "1e99"])("refuses %j", (text) => {
+  test.each(["", "m", "many", "-5", "5x", "1.2.3", "1e99", "5,10,50", "1,5m"])("refuses %j", (text) => {
     expect(() => amount(text)).toThrow("such as");
   });
 });
