@@ -20,7 +20,7 @@ export const CHANGE_HEAD = [
 const FIGURES = ["copies", "seconds", "beforeP99Ms", "p99Ms", "maxMs"] as const;
 
 export type Change = Readonly<
-  Record<"failed" | "calls" | "lost" | "startSeconds" | (typeof FIGURES)[number], number>
+  Record<"failed" | "calls" | "lost" | "startSeconds" | "copiesPerSecond" | (typeof FIGURES)[number], number>
 >;
 
 interface Plan {
@@ -45,6 +45,9 @@ export async function measureChange(subject: Subject, { step, keys, scale }: Pla
       lost: verdict.lost,
       copies: during.moved.keysMoved,
       startSeconds: during.moved.startMs / 1_000,
+      // A copy that is sent twice counts once.
+      copiesPerSecond:
+        (1_000 * Math.min(during.moved.keysMoved, during.moved.keysPlanned)) / during.moved.moveMs,
       seconds: during.moved.moveMs / 1_000,
       beforeP99Ms: before.stats.p99Ms,
       p99Ms: during.stats.p99Ms,

@@ -7,7 +7,7 @@ export const SUMMARY_HEAD = ["three nodes, relative to Valkey", "SDK", "Redis po
 /** The first cells of the rows, in their order. */
 export const SUMMARY_LABELS = {
   kill: "failed calls when a node is killed",
-  join: "time for a fourth node to join",
+  join: "copies a second when a fourth node joins",
   get: "`get` calls a second",
   set: "`set` calls a second",
   increment: "`increment` calls a second",

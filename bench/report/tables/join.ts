@@ -4,8 +4,8 @@ import { formatCount } from "../../../src/base/text/text-table.ts";
 import { startRedis } from "../../../src/benchmarks/rebalance/redis.ts";
 import { startRinghold } from "../../../src/benchmarks/rebalance/ringhold.ts";
 import { CHANGE_HEAD, type Change, CLUSTER, changeCells, measureChange } from "../cluster-change.ts";
-import { formatFigure, medianOf } from "../figures.ts";
-import { alternate, MAIN_SIDES, type Method } from "../method.ts";
+import { formatFigure, medianOf, spread } from "../figures.ts";
+import { alternate, MAIN_SIDES, type Method, type Runs, type Side } from "../method.ts";
 import { type PairedRuns, summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
 
@@ -20,14 +20,23 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
       : startRedis({ ...options, isAtomic: true }));
     return measureChange(subject, { step: "add", keys, scale });
   });
+  return joinTable(runs, keys);
+}
+
+/** Compares copies a second: Ringhold keeps three of each key and Valkey one, so times would mislead. */
+export function joinTable(runs: Readonly<Record<Side, Runs<Change>>>, keys: number): Table {
   return {
-    head: [`${formatCount(keys)} keys`, ...CHANGE_HEAD],
-    rows: MAIN_SIDES.map((side) => [side, ...changeCells(runs[side])]),
+    head: [`${formatCount(keys)} keys`, "copies a second", ...CHANGE_HEAD],
+    rows: MAIN_SIDES.map((side) => [side, spread(runs[side], rateOf), ...changeCells(runs[side])]),
     summary: [summaryRow("join", (side) => ({ own: runs[side], peer: runs.Valkey }), summarize)],
   };
 }
 
 function summarize({ own, peer }: PairedRuns<Change>): string {
-  const seconds = (run: Change): number => run.seconds;
-  return `${formatFigure(medianOf(own, seconds) / medianOf(peer, seconds))}× as long`;
+  const [ownP99, peerP99] = [own, peer].map((runs) => formatFigure(medianOf(runs, (run) => run.p99Ms)));
+  return `${formatFigure(medianOf(own, rateOf) / medianOf(peer, rateOf))}×; p99 ${ownP99} ms against ${peerP99}`;
+}
+
+function rateOf(run: Change): number {
+  return run.copiesPerSecond;
 }

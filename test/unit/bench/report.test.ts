@@ -11,6 +11,7 @@ import type { Callers, Phase } from "../../../bench/report/overload/callers.ts";
 import { offerTwiceCapacity } from "../../../bench/report/overload/goodput.ts";
 import { SUMMARY_LABELS } from "../../../bench/report/summary.ts";
 import { TABLE_NAMES } from "../../../bench/report/table.ts";
+import { joinTable } from "../../../bench/report/tables/join.ts";
 import { killTable } from "../../../bench/report/tables/kill.ts";
 import { warmUp } from "../../../bench/report/warm-up.ts";
 import type { FailoverResult } from "../../../src/benchmarks/failover.ts";
@@ -113,6 +114,21 @@ test("killTable blames the kill only for rounds that were not overloaded before 
   expect(rows[1]).toEqual(["Redis port", "190 / 0 of 200", `0 of 100; otherwise ${overloaded}`, "10", "0"]);
   expect(rows[3]?.slice(2)).toEqual([overloaded, "", ""]);
   expect(summary).toEqual([[SUMMARY_LABELS.kill, "1 against 30", overloaded, "aborted"]]);
+});
+
+test("joinTable compares copies a second and gives each side's p99, although one side moves more", () => {
+  const run = (copies: number, seconds: number, p99Ms: number) => ({
+    ...{ copies, seconds, copiesPerSecond: copies / seconds, p99Ms },
+    ...{ failed: 0, calls: 1, lost: 0, startSeconds: 0, beforeP99Ms: 1, maxMs: 99 },
+  });
+
+  const { rows, summary } = joinTable(
+    { ...noRuns(), Ringhold: [run(750, 3, 24)], Valkey: [run(250, 0.5, 48)] },
+    1,
+  );
+
+  expect(rows.map((row) => row[1])).toEqual(["250", "500"]);
+  expect(summary).toEqual([[SUMMARY_LABELS.join, "0.50×; p99 24 ms against 48", "", ""]]);
 });
 
 describe("offerTwiceCapacity", () => {
