@@ -6,11 +6,12 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { packageFolder } from "../src/local/package-folder.ts";
 
-/** Subcommands of `ringhold bench`, with what they measure. */
+/** Subcommands of `ringhold bench`, with what they measure. `placement` runs its `ring`. */
 const SHIPPED: Readonly<Record<string, string>> = {
   load: "One type of call or a mix on one cluster, in a closed or open loop",
   failover: "The effect on calls when a node is killed",
   rebalance: "The effect on calls when nodes are added and removed",
+  placement: "The balance of copies, and how many a join or a removal moves",
 };
 const DEFAULTS = ["ring", "store", "codec"] as const;
 
@@ -34,7 +35,7 @@ function listBenchmarks(): Benchmark[] {
   const shipped = Object.entries(SHIPPED).map(([name, about]) => ({
     name,
     about,
-    command: [join("dist", "src", "cli", "main.js"), "bench", name],
+    command: [join("dist", "src", "cli", "main.js"), "bench", name === "placement" ? "ring" : name],
   }));
   return [...own, ...shipped];
 }

@@ -10,7 +10,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Histogram } from "../base/structures/histogram.ts";
-import { parsePositive, parsePositiveInteger, parseReplicas, parseSize, runBenchmark } from "./arguments.ts";
+import { formatDuration } from "../base/text/units.ts";
+import {
+  parsePositive,
+  parsePositiveInteger,
+  parseReplicas,
+  parseSecondsAsMs,
+  parseSize,
+  runBenchmark,
+  tell,
+} from "./arguments.ts";
 import type { Target, TargetSpec } from "./load/client-interface.ts";
 import { openTarget, whyClientUnavailable } from "./load/clients.ts";
 import { findRedis, NO_REDIS } from "./peers/find-redis-server.ts";
@@ -48,6 +57,8 @@ interface Traffic {
   readonly keys?: number | undefined;
   /** @default 5 */
   readonly valueBytes?: number;
+  /** @default 5000 */
+  readonly timeoutMs?: number;
 }
 
 /** Kills server number `victim` while calls are running, and measures the calls for the next `watchMs` ms. */
@@ -62,8 +73,6 @@ export async function measureFailover(
     /** @default 6000 */
     readonly warmUpMs?: number;
     readonly watchMs: number;
-    /** @default 5000 */
-    readonly timeoutMs?: number;
   },
 ): Promise<FailoverResult> {
   const { addresses, pids } = servers;
@@ -141,7 +150,7 @@ function report(result: FailoverResult): void {
 }
 
 interface Settings {
-  readonly traffic: Traffic;
+  readonly traffic: Traffic & { readonly timeoutMs: number };
   readonly replicas: number;
   readonly quick: boolean;
   readonly only: string;
@@ -153,6 +162,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
     keys: { type: "string" },
     "value-bytes": { type: "string", default: "5" },
     replicas: { type: "string" },
+    timeout: { type: "string", default: "5" },
     quick: { type: "boolean", default: false },
     only: { type: "string", default: "" },
     help: { type: "boolean", default: false },
@@ -163,6 +173,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
     rate: parsePositive("rate", values.rate),
     keys: values.keys === undefined ? undefined : parsePositiveInteger("keys", values.keys),
     valueBytes: parseSize("value-bytes", values["value-bytes"]),
+    timeoutMs: Math.ceil(parseSecondsAsMs("timeout", values.timeout)),
   };
   if (!["", "ringhold", "redis"].includes(values.only))
     throw new Error(`--only must be ringhold or redis, received ${values.only}`);
@@ -175,6 +186,10 @@ export function runFailover(args: readonly string[]): Promise<number> {
 }
 
 async function compare({ traffic, replicas, quick, only }: Settings): Promise<void> {
+  const program = only === "ringhold" ? undefined : findRedis();
+  const obstacle = program === undefined ? NO_REDIS : whyClientUnavailable("ioredis");
+  if (only === "" && obstacle !== undefined) tell(`Redis Cluster will be skipped: ${obstacle}`);
+  tell(`A call counts as failed after ${formatDuration(traffic.timeoutMs)} (--timeout).`);
   if (only !== "redis") {
     const ringhold = await startRingholdNodes(3, ["--replicas", `${replicas}`]);
     try {
@@ -185,10 +200,8 @@ async function compare({ traffic, replicas, quick, only }: Settings): Promise<vo
     }
   }
   if (only === "ringhold") return;
-  const program = findRedis();
-  const obstacle = whyClientUnavailable("ioredis");
   if (program === undefined || obstacle !== undefined) {
-    process.stdout.write(`skipped: ${program === undefined ? NO_REDIS : obstacle}\n`);
+    process.stdout.write(`skipped: ${obstacle}\n`);
     return;
   }
   for (const nodeTimeoutMs of quick ? [2_000] : [2_000, 15_000]) {

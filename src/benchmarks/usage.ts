@@ -1,5 +1,5 @@
 // Usage texts of `ringhold bench`, printed for --help and after a usage error. They have their own file so
-// that printing help does not load the benchmarks. The benchmarks read no environment variables.
+// that printing help does not load the benchmarks. No option has an environment variable.
 
 import { CLIENT_NAMES, OPERATIONS } from "./load/client-interface.ts";
 
@@ -38,11 +38,13 @@ export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
   --steps A,B          add, remove, and for Ringhold kill (SIGKILL) and restart; default add,remove
   --full SIZE          gives each node this much memory and snapshots, pins the keys, and keeps the cache
                        full with others (Ringhold only)
+  --timeout S          a call that takes longer counts as failed (default 5; an application's is 1)
   --only NAME          ringhold, redis (moves key by key) or valkey-atomic (atomic slot migration)
   --svg FILE           where the chart goes (default rebalance.svg; "" for none)
   --json               prints the results as JSON
 
 ${UNITS} --copies is another name for --replicas.
+The comparison needs valkey-server or redis-server (or its path in VALKEY_SERVER), and the package ioredis.
 `;
 
 export const FAILOVER_USAGE = `Usage: ringhold bench failover [options]
@@ -51,8 +53,21 @@ export const FAILOVER_USAGE = `Usage: ringhold bench failover [options]
   --keys N             different keys (default: a new one for each set)
   --value-bytes N      size of a value (default 5)
   --replicas N         copies of each key in Ringhold (default 3)
+  --timeout S          a call that takes longer counts as failed (default 5; an application's is 1)
   --quick              skips the one-minute run with Redis Cluster's default node timeout
   --only NAME          ringhold or redis
 
 ${UNITS}
+`;
+
+export const RING_USAGE = `Usage: ringhold bench ring [options]
+
+  --nodes N,N          the sizes to compare, up to 1023 (default 5,10,50). 3+3+1 has zones of these sizes
+  --replicas N         copies of each key (default 3)
+  --zones N            spreads the nodes evenly over this many zones (default: each is a machine of its own)
+  --weights N,N        the weights of node-1, node-2 and so on (default 1)
+  --svg FILE           draws the slots by owner, and which of them move
+  --json               prints the results as JSON, with shares from 0 to 1
+
+Computes the rings without starting a node. A node joins a smallest zone, or is removed from a largest.
 `;

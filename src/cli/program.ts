@@ -1,12 +1,10 @@
 // The `ringhold` program: the command tree, and the mapping from errors to exit codes. Commands import their
 // dependencies lazily, so that help, usage errors and small commands start quickly.
 
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { Command, CommanderError } from "commander";
 import { mistypedVariables } from "../base/text/mistyped-variables.ts";
 import { redact } from "../base/text/redact.ts";
-import { packageFolder } from "../local/package-folder.ts";
+import { packageVersion } from "../local/package-folder.ts";
 import { benchCommand } from "./commands/bench.ts";
 import { clusterCommand } from "./commands/cluster.ts";
 import { dashboardCommand } from "./commands/dashboard.ts";
@@ -100,9 +98,4 @@ function withoutSecrets(message: string): string {
     .replace(/(?<=(?:argument|value) ').*(?=' (?:from env '\w+' )?is invalid)/s, redact)
     .replace(/(?<=unknown command ').*(?=')/s, redact)
     .replace(/(?<=unknown option '[^=]*=).*(?=')/s, "***");
-}
-
-function packageVersion(): string {
-  const text = readFileSync(join(packageFolder(), "package.json"), "utf8");
-  return (JSON.parse(text) as { version: string }).version;
 }

@@ -2,7 +2,7 @@
 // panel, with the same axes and a logarithmic latency scale. Rebalancing periods are shaded. A data point
 // covers 250 ms; a terminal column that covers several points shows the worst.
 
-import { escapeXml } from "../escape-xml.ts";
+import { escapeXml, svgDocument } from "../svg.ts";
 import type { Phase, SubjectResult } from "./scenario.ts";
 import type { Bucket } from "./timeline.ts";
 
@@ -24,24 +24,32 @@ export function terminalChart(results: readonly SubjectResult[], widthMax = 72):
       ms === 0 ? " " : BARS[Math.round(scale.share(ms) * (BARS.length - 1))]!,
     );
     lines.push(`${result.subject}: p99 per ${((seconds * 1000) / width).toFixed(0)} ms, ${scale.text}`);
-    lines.push(`  ${bars.join("")}`, `  ${ruler(result.phases, seconds, width)}`);
+    lines.push(`  ${bars.join("")}`, ...ruler(result.phases, seconds, width).map((line) => `  ${line}`));
   }
   return lines;
 }
 
-/** Returns the label line under the terminal chart. It marks each rebalancing period, as in `add─────`. */
-function ruler(phases: readonly Phase[], seconds: number, width: number): string {
-  const cells = new Array<string>(width).fill(" ");
-  for (const { name, isMove, fromSeconds, toSeconds } of phases) {
-    if (!isMove) continue;
-    const from = Math.floor((fromSeconds / seconds) * width);
-    const to = Math.max(from + 1, Math.ceil((toSeconds / seconds) * width));
-    for (let column = from; column < Math.min(width, to); column++) cells[column] = "─";
-    for (const [index, letter] of [...name].entries()) {
-      if (from + index < width) cells[from + index] = letter;
-    }
+/** Returns the lines under the terminal chart. They mark each rebalancing period, as in `add─────`. */
+function ruler(phases: readonly Phase[], seconds: number, width: number): string[] {
+  const marks = phases
+    .filter(({ isMove }) => isMove)
+    .map(({ name, fromSeconds, toSeconds }) => {
+      const from = Math.floor((fromSeconds / seconds) * width);
+      const text = name.padEnd(Math.ceil((toSeconds / seconds) * width) - from, "─");
+      return { from, to: from + text.length + 1, text };
+    });
+  return inRows(marks).map((row) => row.reduce((line, { from, text }) => line.padEnd(from) + text, ""));
+}
+
+/** Puts each label, in order, into the first row in which it starts after the others end. */
+function inRows<Label extends Readonly<Record<"from" | "to", number>>>(labels: readonly Label[]): Label[][] {
+  const rows: Label[][] = [];
+  for (const label of labels) {
+    const free = rows.find((row) => row.at(-1)!.to <= label.from);
+    if (free === undefined) rows.push([label]);
+    else free.push(label);
   }
-  return cells.join("").trimEnd();
+  return rows;
 }
 
 interface Scale {
@@ -64,7 +72,9 @@ function scaleOf(results: readonly SubjectResult[]): Scale {
   return { share, minMs, maxMs, text: `from ${msText(minMs)} (▁) to ${msText(maxMs)} (█), logarithmic` };
 }
 
-const PANEL = { left: 64, right: 16, top: 34, width: 820, height: 190, gap: 62 } as const;
+const PANEL = { left: 84, right: 16, top: 34, width: 820, height: 190, gap: 42 } as const;
+/** The letter width is an upper bound for common fonts. */
+const LABEL = { height: 15, letterWidth: 7.5 } as const;
 const SERIES: readonly {
   readonly name: string;
   readonly colour: string;
@@ -80,38 +90,62 @@ export function svgChart(results: readonly SubjectResult[], title: string): stri
   const scale = scaleOf(results);
   const seconds = Math.max(1, ...results.map(secondsOf));
   const width = PANEL.left + PANEL.width + PANEL.right;
-  const height = 30 + results.length * (PANEL.top + PANEL.height + PANEL.gap);
-  return [
-    `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" font-family="sans-serif" font-size="12">`,
-    `<title>${escapeXml(title)}</title>`,
-    `<rect width="${width}" height="${height}" fill="#ffffff"/>`,
-    `<text x="${PANEL.left}" y="20" font-size="15">${escapeXml(title)}</text>`,
-    ...results.flatMap((result, index) => {
-      const top = 30 + PANEL.top + index * (PANEL.top + PANEL.height + PANEL.gap);
-      return panel(result, { scale, seconds, top });
-    }),
-    "</svg>",
-    "",
-  ].join("\n");
+  const elements: string[] = [];
+  let height = 30;
+  for (const result of results) {
+    const labels = stepLabels(result, seconds);
+    const top = height + PANEL.top + labels.length * LABEL.height;
+    elements.push(...panel(result, { scale, seconds, top, labels }));
+    height = top + PANEL.height + PANEL.gap;
+  }
+  return svgDocument({ title, width, height }, elements);
 }
 
-function panel(
-  result: SubjectResult,
-  { scale, seconds, top }: { readonly scale: Scale; readonly seconds: number; readonly top: number },
-): string[] {
+interface StepLabel {
+  readonly text: string;
+  readonly from: number;
+  readonly to: number;
+  /** Where the step's shaded period starts, and its width. */
+  readonly x: number;
+  readonly width: number;
+}
+
+/** Returns the rows of labels above a panel. A label starts with its step, unless it would be cut off. */
+function stepLabels({ phases }: SubjectResult, seconds: number): StepLabel[][] {
+  const labels = phases
+    .filter(({ isMove }) => isMove)
+    .map(({ name, fromSeconds, toSeconds }) => {
+      const text = `${name} ${(toSeconds - fromSeconds).toFixed(1)} s`;
+      const length = (text.length + 1) * LABEL.letterWidth;
+      const x = PANEL.left + (fromSeconds / seconds) * PANEL.width;
+      const from = Math.min(x, PANEL.left + PANEL.width + PANEL.right - length);
+      const width = Math.max(1, ((toSeconds - fromSeconds) / seconds) * PANEL.width);
+      return { text, from, to: from + length, x, width };
+    });
+  return inRows(labels);
+}
+
+interface PanelOptions {
+  readonly scale: Scale;
+  readonly seconds: number;
+  readonly top: number;
+  readonly labels: readonly (readonly StepLabel[])[];
+}
+
+function panel(result: SubjectResult, { scale, seconds, top, labels }: PanelOptions): string[] {
   const x = (atSeconds: number): number => PANEL.left + (atSeconds / seconds) * PANEL.width;
   const y = (ms: number): number => top + PANEL.height * (1 - scale.share(ms));
   const bottom = top + PANEL.height;
+  const heading = top - 10 - labels.length * LABEL.height;
   const lines = [
-    `<text x="${PANEL.left}" y="${top - 10}" font-weight="bold">${escapeXml(result.subject)}</text>`,
+    `<text x="${PANEL.left}" y="${heading}" font-weight="bold">${escapeXml(result.subject)}</text>`,
   ];
-  for (const { name, isMove, fromSeconds, toSeconds } of result.phases) {
-    if (!isMove) continue;
-    const wide = Math.max(1, x(toSeconds) - x(fromSeconds));
-    lines.push(
-      `<rect x="${fixed(x(fromSeconds))}" y="${top}" width="${fixed(wide)}" height="${PANEL.height}" fill="#fff3cd"/>`,
-      `<text x="${fixed(x(fromSeconds) + 3)}" y="${top + 13}" fill="#8a6d1d">${escapeXml(name)} ${(toSeconds - fromSeconds).toFixed(1)} s</text>`,
-    );
+  for (const [index, row] of labels.entries()) {
+    for (const label of row)
+      lines.push(
+        `<rect x="${fixed(label.x)}" y="${top}" width="${fixed(label.width)}" height="${PANEL.height}" fill="#fff3cd"/>`,
+        `<text x="${fixed(label.from)}" y="${top - 5 - index * LABEL.height}" fill="#8a6d1d">${escapeXml(label.text)}</text>`,
+      );
   }
   for (let ms = scale.minMs; ms <= scale.maxMs * 1.001; ms *= 10) {
     lines.push(
@@ -134,11 +168,11 @@ function panel(
   for (const [index, { name, colour, of }] of SERIES.entries()) {
     const points = result.buckets.filter(({ calls }) => calls > 0);
     const path = points.map((bucket) => `${fixed(x(bucket.atSeconds))},${fixed(y(of(bucket)))}`).join(" ");
-    const legendX = PANEL.left + PANEL.width - 210 + index * 75;
+    const legendX = PANEL.left + PANEL.width - 230 + index * 90;
     lines.push(
       `<polyline points="${path}" fill="none" stroke="${colour}" stroke-width="1.2"/>`,
-      `<line x1="${legendX}" x2="${legendX + 18}" y1="${top - 14}" y2="${top - 14}" stroke="${colour}" stroke-width="3"/>`,
-      `<text x="${legendX + 22}" y="${top - 10}">${name}</text>`,
+      `<line x1="${legendX}" x2="${legendX + 18}" y1="${heading - 4}" y2="${heading - 4}" stroke="${colour}" stroke-width="3"/>`,
+      `<text x="${legendX + 22}" y="${heading}">${name}</text>`,
     );
   }
   return lines;

@@ -24,12 +24,15 @@ export class Filler {
   }
 
   /** Resolves once the cache is full, and goes on writing until {@link stop}. */
-  async start(): Promise<void> {
+  async start(onProgress?: (share: number) => void): Promise<void> {
     const { fullBytes = 0, nodes, copies, valueBytes } = this.#options;
     const entryBytes = valueBytes + ENTRY_EXTRA_BYTES;
     const patient = withBulkRetries(this.#target, { onKeys: () => {}, onRetry: () => {} });
-    while (this.#count * entryBytes < fullBytes * Math.max(1, nodes / copies))
+    const countMin = (fullBytes * Math.max(1, nodes / copies)) / entryBytes;
+    while (this.#count < countMin) {
+      onProgress?.(this.#count / countMin);
       await patient.setMany(this.#next(Math.ceil(BATCH_BYTES / entryBytes)));
+    }
     void this.#trickle();
   }
 

@@ -12,6 +12,7 @@ import { connectIoredis, type Ioredis, whyClientUnavailable } from "../load/clie
 import { findRedis, NO_REDIS, requireRedis } from "../peers/find-redis-server.ts";
 import { killAll, spawnRedisClusterNode, versionOf } from "../peers/start-servers.ts";
 import type { LoadTarget } from "../traffic/load-generator.ts";
+import { percentOf } from "./progress.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
 const run = promisify(execFile);
@@ -73,6 +74,7 @@ class RedisSubject implements Subject {
   readonly #options: SubjectOptions;
   #masters: Master[] = [];
   #client: Ioredis | undefined;
+  #step: Step = "add";
 
   constructor(options: RedisOptions) {
     const { product, title, cli } = this.#program;
@@ -98,7 +100,14 @@ class RedisSubject implements Subject {
   }
 
   async take(step: Step): Promise<Moved> {
+    this.#step = step;
     return step === "add" ? this.#add() : this.#remove();
+  }
+
+  async progress(): Promise<string> {
+    // The newest master is the one that gains or loses its share of the keys.
+    const held = ((await keysOf(this.#masters.at(-1)!)) * this.#masters.length) / this.#options.keys;
+    return `${percentOf(this.#step === "add" ? held : Math.max(0, 1 - held))} copied`;
   }
 
   async #add(): Promise<Moved> {

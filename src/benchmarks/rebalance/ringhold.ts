@@ -4,6 +4,7 @@
 import { join } from "node:path";
 import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
+import { describeProgress } from "../../core/rebalance/copy-progress.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare } from "../../core/ring/ring-diff.ts";
 import type { NodeStatus } from "../../core/status.ts";
@@ -24,7 +25,11 @@ const JOIN = { timeoutMs: 600_000 } as const;
 const TIDY_TIMEOUT_MS = 20_000;
 const POLL_MS = 50;
 
-export async function startRinghold(options: SubjectOptions): Promise<Subject> {
+/** Starts the nodes. With `fullBytes`, it then fills them, and tells `onFill` the share that is done. */
+export async function startRinghold(
+  options: SubjectOptions,
+  onFill?: (share: number) => void,
+): Promise<Subject> {
   const folder = temporaryFolder("ringhold-rebalance-");
   const isFull = options.fullBytes !== undefined;
   const nodeArguments = [
@@ -44,7 +49,7 @@ export async function startRinghold(options: SubjectOptions): Promise<Subject> {
     await cluster.untilSafe();
     cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
     const filler = isFull ? new Filler(cache, options) : undefined;
-    await filler?.start();
+    await filler?.start(onFill);
     return new RingholdSubject({ cluster, cache, options, folder, filler });
   } catch (error) {
     await cache?.close();
@@ -107,6 +112,13 @@ class RingholdSubject implements Subject {
     const keysPlanned = Math.round(movedCopiesShare(ringBefore, ringAfter) * all);
     const keysIdeal = Math.round(idealMovedCopiesShare(ringBefore, ringAfter) * all);
     return { node, startMs, moveMs, keysMoved, bytesMoved, keysPlanned, keysIdeal };
+  }
+
+  async progress(): Promise<string> {
+    const changes = [...(await this.#statuses()).values()].map(({ change }) => change);
+    return changes.some(({ slotsTotal }) => slotsTotal > 0)
+      ? describeProgress(changes)
+      : "waiting for the ring to change";
   }
 
   /** Starts a new node, or stops the newest and starts it again. */

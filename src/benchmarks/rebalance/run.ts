@@ -9,11 +9,10 @@
 // times as many bytes. For a fair comparison, use the report's `copies/s` column or `--copies 1`. Servers and
 // load share one machine, so absolute figures apply to that machine only.
 
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
-import { cpus } from "node:os";
 import { parseArgs } from "node:util";
+import { formatDuration } from "../../base/text/units.ts";
 import { commandFile } from "../../local/node-process.ts";
 import {
   oneOf,
@@ -25,10 +24,12 @@ import {
   tell,
 } from "../arguments.ts";
 import { endingWithThisProcess } from "../leftovers.ts";
+import { maybeSaveChart } from "../svg.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
 import { checkSteps } from "./check-steps.ts";
-import { withProgress } from "./progress.ts";
+import { describeEnvironment } from "./environment.ts";
+import { percentOf, withProgress } from "./progress.ts";
 import { startRedis, whyRedisUnavailable } from "./redis.ts";
 import { isClean, renderMoves, renderPhases, renderVerdicts } from "./report.ts";
 import { startRinghold } from "./ringhold.ts";
@@ -64,38 +65,35 @@ async function runWith(args: readonly string[]): Promise<number> {
     return 2;
   }
   const results: SubjectResult[] = [];
-  const isAlone = settings.subjects.length === 1;
-  for (const name of settings.subjects) {
-    const result = await (isAlone ? runSubject(name, settings) : runInChildProcess(name, args));
-    if (result !== undefined) results.push(result);
-  }
   const { keys, valueBytes, rate, nodes } = settings;
+  const subjects = settings.subjects.filter((name) => canRun(name, settings));
+  // With the counts as plain numbers, a child does not repeat a note on how they were read.
+  const childArgs = [...args, "--keys", `${keys}`, "--rate", `${rate}`];
+  for (const name of subjects)
+    results.push(
+      await (subjects.length === 1 ? runSubject(name, settings) : runInChildProcess(name, childArgs)),
+    );
   const title = `${keys} keys of ${valueBytes} bytes, ${rate} calls a second, ${nodes} nodes: ${settings.steps.join(", ")}`;
   process.stdout.write(
     settings.isJson
-      ? `${JSON.stringify({ environment: environment(), settings, results })}\n`
-      : text(results, title),
+      ? `${JSON.stringify({ environment: describeEnvironment(), settings, results })}\n`
+      : text(results, title, settings),
   );
-  if (results.length > 0 && settings.svgFile !== "") saveChart(svgChart(results, title), settings);
+  if (results.length > 0 && settings.svgFile !== "") maybeSaveChart(svgChart(results, title), settings);
   const own = results.find(({ subject }) => subject === "Ringhold");
   return own === undefined || isClean(own) ? 0 : 1;
 }
 
-function saveChart(svg: string, { svgFile, isJson }: Settings): void {
-  try {
-    writeFileSync(svgFile, svg);
-    if (!isJson) process.stdout.write(`chart: ${svgFile}\n`);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    tell(`note: cannot write the chart to ${svgFile} (${code}): name another file with --svg`);
-  }
+/** Says at once why a system is skipped, so that the user need not wait for the others to learn it. */
+function canRun(name: SubjectName, settings: Settings): boolean {
+  if (name === "ringhold") return true;
+  const obstacle = whyRedisUnavailable({ ...settings, isAtomic: name === "valkey-atomic" });
+  if (obstacle !== undefined) tell(`Skipping ${name === "redis" ? "Redis Cluster" : name}: ${obstacle}`);
+  return obstacle === undefined;
 }
 
 /** Benchmarks one system in a new process, so that garbage left by an earlier run cannot slow it down. */
-async function runInChildProcess(
-  name: SubjectName,
-  args: readonly string[],
-): Promise<SubjectResult | undefined> {
+async function runInChildProcess(name: SubjectName, args: readonly string[]): Promise<SubjectResult> {
   const own = ["--only", name, "--json", "--svg", ""];
   const child = spawn(process.execPath, [commandFile(), "bench", "rebalance", ...args, ...own], {
     stdio: ["ignore", "pipe", "inherit"],
@@ -107,20 +105,18 @@ async function runInChildProcess(
   await once(endingWithThisProcess(child), "close");
   if (!output.startsWith("{"))
     throw new Error(`the benchmark process for ${name} exited without printing a result`);
-  return (JSON.parse(output) as { results: SubjectResult[] }).results[0];
+  return (JSON.parse(output) as { results: [SubjectResult] }).results[0];
 }
 
-async function runSubject(name: SubjectName, settings: Settings): Promise<SubjectResult | undefined> {
-  const peer = name === "ringhold" ? undefined : { ...settings, isAtomic: name === "valkey-atomic" };
-  const obstacle = peer && whyRedisUnavailable(peer);
-  if (obstacle !== undefined) {
-    tell(`Skipping ${name === "redis" ? "Redis Cluster" : name}: ${obstacle}`);
-    return undefined;
-  }
-  const subject = await withProgress(peer === undefined ? startRinghold(settings) : startRedis(peer), {
-    describe: () => `Starting ${name}`,
-    print: tell,
-  });
+async function runSubject(name: SubjectName, settings: Settings): Promise<SubjectResult> {
+  let stage = `Starting ${name}`;
+  const starting =
+    name === "ringhold"
+      ? startRinghold(settings, (share) => {
+          stage = `Ringhold: filling the memory, ${percentOf(share)}`;
+        })
+      : startRedis({ ...settings, isAtomic: name === "valkey-atomic" });
+  const subject = await withProgress(starting, { describe: () => stage, print: tell });
   const onInterrupt = (): void => {
     subject.stop().finally(() => process.exit(130));
   };
@@ -137,12 +133,16 @@ async function runSubject(name: SubjectName, settings: Settings): Promise<Subjec
   }
 }
 
-function text(results: readonly SubjectResult[], title: string): string {
+function text(results: readonly SubjectResult[], title: string, { callTimeoutMs }: Settings): string {
   const warnings = results.flatMap(({ subject, warning }) => (warning ? `${subject}: ${warning}` : []));
   const blocks = [
-    [environment(), title, ...results.map(({ subject, description }) => `${subject}: ${description}`)],
+    [
+      describeEnvironment(),
+      title,
+      ...results.map(({ subject, description }) => `${subject}: ${description}`),
+    ],
     renderMoves(results),
-    renderPhases(results),
+    [...renderPhases(results), `A call counts as failed after ${formatDuration(callTimeoutMs)} (--timeout).`],
     [...renderVerdicts(results), ...warnings],
     terminalChart(results),
   ];
@@ -160,6 +160,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
     steps: { type: "string", default: "add,remove" },
     "quiet-seconds": { type: "string", default: "8" },
     full: { type: "string" },
+    timeout: { type: "string", default: "5" },
     only: { type: "string", default: SUBJECTS.join(",") },
     svg: { type: "string", default: "rebalance.svg" },
     json: { type: "boolean", default: false },
@@ -177,7 +178,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
       subjects: values.only.split(",").map((name) => oneOf("only", name.trim(), SUBJECTS)),
       svgFile: values.svg,
       isJson: values.json,
-      callTimeoutMs: 5_000,
+      callTimeoutMs: Math.ceil(parseSecondsAsMs("timeout", values.timeout)),
       fullBytes: values.full === undefined ? undefined : parseSize("full", values.full),
     };
     checkSteps(settings);
@@ -185,17 +186,5 @@ function readSettings(args: readonly string[]): Settings | undefined {
   } catch (error) {
     tell(error instanceof Error ? error.message : String(error));
     return undefined;
-  }
-}
-
-function environment(): string {
-  return `${cpus()[0]?.model ?? "unknown"}, ${cpus().length} cores; Node ${process.version}; ${commit()}`;
-}
-
-function commit(): string {
-  try {
-    return execFileSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8", stdio: "pipe" }).trim();
-  } catch {
-    return "unknown";
   }
 }

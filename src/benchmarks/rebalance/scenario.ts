@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load-generator.ts";
 import { withBulkRetries } from "./bulk-retries.ts";
-import { withProgress } from "./progress.ts";
+import { percentOf, withProgress } from "./progress.ts";
 import { saturationWarning } from "./saturation.ts";
 import type { Moved, Step, Subject } from "./system-under-test.ts";
 import { type Bucket, type SpanStats, Timeline } from "./timeline.ts";
@@ -48,6 +48,8 @@ export interface SubjectResult {
   readonly warning?: string | undefined;
 }
 
+type Describe = (elapsedMs: number) => string | Promise<string>;
+
 /** Lets JIT compilation and connections settle before measuring. */
 const WARM_UP_MS = 3_000;
 /** Time covered by one point of the chart. At 2,000 calls a second, each p99 is based on 500 calls. */
@@ -58,7 +60,7 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
   const { keys, valueBytes, rate, steps, quietMs, onProgress } = options;
   const timeline = new Timeline();
   const print = (line: string): void => onProgress(`${subject.name}: ${line}`);
-  const stage = <T>(work: Promise<T>, describe: () => string): Promise<T> =>
+  const stage = <T>(work: Promise<T>, describe: Describe): Promise<T> =>
     withProgress(work, { describe, print });
   const bulk = { keys: 0, retries: 0 };
   const retries = (): string => (bulk.retries === 0 ? "" : `; batches retried: ${bulk.retries}`);
@@ -70,7 +72,10 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
   });
   const load = new LoadGenerator(target, { keys, valueBytes, rate, onCall: timeline.add });
   const fillStartMs = performance.now();
-  await stage(load.fill(), () => `${bulk.keys} of ${keys} keys written${retries()}`);
+  await stage(
+    load.fill(),
+    () => `${bulk.keys} of ${keys} keys written, ${percentOf(bulk.keys / keys)}${retries()}`,
+  );
   const fillSeconds = (performance.now() - fillStartMs) / 1000;
   print(`${keys} keys written in ${fillSeconds.toFixed(1)} s${retries()}`);
   load.start();
@@ -79,9 +84,14 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
     load.takeResult();
     const originMs = performance.now();
     const phases: Phase[] = [];
-    const phase = async (name: string, run: () => Promise<Moved | undefined>): Promise<void> => {
+    const phase = async (name: string, step?: Step): Promise<void> => {
       const fromMs = performance.now();
-      const moved = await stage(run(), () => `measuring "${name}"`);
+      const moved = await stage(step ? subject.take(step) : sleep(quietMs, undefined), async (elapsedMs) => {
+        const done = step
+          ? await subject.progress().catch(() => "no answer")
+          : percentOf(elapsedMs / quietMs);
+        return `measuring "${name}", ${done}`;
+      });
       const toMs = performance.now();
       const stats = timeline.span(fromMs, toMs);
       const [fromSeconds, toSeconds] = [(fromMs - originMs) / 1000, (toMs - originMs) / 1000];
@@ -89,21 +99,21 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
       phases.push({ name, isMove, fromSeconds, toSeconds, stats, ...(isMove ? { moved } : {}) });
       print(phaseLine(phases.at(-1)!));
     };
-    const quietPeriod = async (): Promise<undefined> => {
-      await sleep(quietMs);
-    };
-    await phase("before", quietPeriod);
+    await phase("before");
     const warning = saturationWarning(phases[0]!.stats, options);
     if (warning !== undefined) print(warning);
     for (const step of steps) {
-      await phase(step, () => subject.take(step));
+      await phase(step, step);
       await stage(subject.untilMovedKeysDropped(), () => "waiting for moved keys to be dropped");
-      await phase(`after ${step}`, quietPeriod);
+      await phase(`after ${step}`);
     }
     const endMs = performance.now();
     const result = await stage(load.stop(), () => "waiting for overdue calls");
     print("comparing every key with what was acknowledged");
-    const verdict = await stage(load.verify(), () => `${bulk.keys - keys} keys compared${retries()}`);
+    const verdict = await stage(
+      load.verify(),
+      () => `${bulk.keys - keys} keys compared, ${percentOf(bulk.keys / keys - 1)}${retries()}`,
+    );
     // Count again, to include the calls that were still unanswered when their phase ended.
     for (const [index, each] of phases.entries()) {
       const stats = timeline.span(originMs + each.fromSeconds * 1000, originMs + each.toSeconds * 1000);

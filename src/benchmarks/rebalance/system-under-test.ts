@@ -49,6 +49,8 @@ export interface Subject {
   can(step: Step): boolean;
   /** Adds, removes or kills a node, and resolves when rebalancing has finished. */
   take(step: Step): Promise<Moved>;
+  /** Says how far the current step is, such as `40 % copied`. */
+  progress(): Promise<string>;
   /** Waits, with a time limit, until nodes have dropped the keys that the last step moved away. */
   untilMovedKeysDropped(): Promise<void>;
   /** Stops the client and all servers. Idempotent. */

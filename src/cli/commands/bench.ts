@@ -1,8 +1,8 @@
-// `ringhold bench ...`: benchmarks that start their own servers. Each parses its own options; this file only
+// `ringhold bench ...`: benchmarks that need no running cluster. Each parses its own options; this file only
 // dispatches to them and shows their usage as help.
 
 import { Command } from "commander";
-import { FAILOVER_USAGE, LOAD_USAGE, REBALANCE_USAGE } from "../../benchmarks/usage.ts";
+import { FAILOVER_USAGE, LOAD_USAGE, REBALANCE_USAGE, RING_USAGE } from "../../benchmarks/usage.ts";
 import { QuietExit } from "../errors.ts";
 
 /** The subcommands of `ringhold bench`. Each `load` lazily imports the function that runs the benchmark. */
@@ -25,10 +25,17 @@ const BENCHMARKS = [
     usage: FAILOVER_USAGE,
     load: async () => (await import("../../benchmarks/failover.ts")).runFailover,
   },
+  {
+    name: "ring",
+    description:
+      "compute how even the ring is, and how many copies a join or removal moves; needs no cluster",
+    usage: RING_USAGE,
+    load: async () => (await import("../../benchmarks/ring/run.ts")).runRing,
+  },
 ];
 
 export function benchCommand(): Command {
-  const command = new Command("bench").description("run benchmarks on a fresh local cluster");
+  const command = new Command("bench").description("run benchmarks, most of them on a fresh local cluster");
   // Hidden subcommand: the client process that a benchmark forks.
   command.addCommand(
     new Command("client").argument("<task>").action(async (task: string) => {

@@ -234,7 +234,7 @@ describe("ringhold", () => {
   });
 
   test("finds its benchmarks, which list their options when one is wrong", async () => {
-    for (const name of ["load", "rebalance", "failover"]) {
+    for (const name of ["load", "rebalance", "failover", "ring"]) {
       const { code, stderr } = await ringhold(["bench", name, "--frob"]);
 
       expect(stderr).toMatch(/Unknown option '--frob'/);

@@ -77,3 +77,13 @@ test("bench rebalance prints a result with one replica, despite RINGHOLD_SECRET 
   expect(stderr).toContain("cannot write the chart");
   expect(code).toBe(0);
 });
+
+test("bench rebalance names what it skips before it starts a node, and shows its timeout", async () => {
+  const flags = "--keys 100 --replicas 1 --nodes 1 --steps add --rate 50 --quiet-seconds 100ms --timeout 2";
+
+  const { code, stdout, stderr } = await ringhold(["bench", "rebalance", ...flags.split(" "), "--svg", ""]);
+
+  expect(stderr).toMatch(/^Skipping Redis Cluster: .*\nSkipping valkey-atomic: /);
+  expect(stdout).toContain("failed after 2.0 s");
+  expect(code).toBe(0);
+});

@@ -1,8 +1,10 @@
 // Tests the statistics and charts of the rebalance benchmark, using made-up calls with known results.
 
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { svgChart, terminalChart } from "../../../src/benchmarks/rebalance/chart.ts";
 import { checkSteps } from "../../../src/benchmarks/rebalance/check-steps.ts";
+import { describeEnvironment } from "../../../src/benchmarks/rebalance/environment.ts";
 import {
   disturbances,
   isClean,
@@ -12,6 +14,7 @@ import {
 import type { Phase, SubjectResult } from "../../../src/benchmarks/rebalance/scenario.ts";
 import { percentile, Timeline } from "../../../src/benchmarks/rebalance/timeline.ts";
 import type { CallOutcome, LoadResult } from "../../../src/benchmarks/traffic/load-generator.ts";
+import { ROOT } from "../../support/ensure-built.ts";
 
 function aTimeline(): Timeline {
   const timeline = new Timeline();
@@ -113,6 +116,21 @@ describe("The charts", () => {
     expect(lines[2]).toMatch(/^ {4,}add/);
   });
 
+  test("keep the labels of short steps apart, and within the picture", () => {
+    const steps = ["add", "remove", "restart", "remove"].map((name, index) =>
+      aPhase(name, { isMove: true, fromSeconds: 98 + index / 2, toSeconds: 98.2 + index / 2 }),
+    );
+    const result = aResult("A", steps);
+
+    const svg = svgChart([result], "title");
+
+    const labels = [...svg.matchAll(/<text x="([\d.]+)" y="(\d+)"[^>]*>(\w+ 0\.2 s)</g)];
+    expect(new Set(labels.map(([, , y]) => y)).size).toBe(4);
+    for (const [, x, , text] of labels)
+      expect(Number(x) + 6 * text!.length).toBeLessThan(Number(/width="(\d+)"/.exec(svg)![1]));
+    expect(terminalChart([result]).slice(2).join().match(/\w+/g)).toEqual(steps.map(({ name }) => name));
+  });
+
   test("are well-formed SVG with labelled axes, and text that cannot break out", () => {
     const svg = svgChart([RESULT, aResult("C", [aPhase("before")])], "a <title>");
 
@@ -137,4 +155,8 @@ test.each([
 
   expect(() => checkSteps(options)).toThrow(message);
   expect(() => checkSteps({ ...options, ...remedy })).not.toThrow();
+});
+
+test("describeEnvironment names the version, and no commit of a repository around the package", () => {
+  expect(describeEnvironment(join(ROOT, "src"))).toMatch(/; Ringhold \d+\.\d+\.\d+[\w.-]*$/);
 });
