@@ -43,7 +43,12 @@ export class Snapshots {
   #previousStop: StopKind | undefined;
   #source: SnapshotSource | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #writing: Promise<Written> | undefined;
+  /** Resolves when the write in progress has ended, also if it fails. */
+  #writing: Promise<void> | undefined;
+  /** The write that begins after that one, for all operators who have asked since it began. */
+  #next: Promise<Written> | undefined;
+  /** Aborts the latest periodic write. */
+  #periodic: AbortController | undefined;
   #resuming: Promise<void> | undefined;
   #writtenTotal = 0;
   #failuresTotal = 0;
@@ -123,26 +128,28 @@ export class Snapshots {
   }
 
   /**
-   * Writes a snapshot now, or joins the one in progress (single-flight).
+   * Writes a snapshot that begins after this call, and so has all earlier writes. It replaces a periodic one
+   * in progress, but waits for another operator's, so that frequent calls cannot prevent every snapshot.
    *
    * @throws {CacheError} ERR_INVALID_OPTION when the folder or its disk rejects the write; {Error} when the
    * node has nothing to write yet
    */
   write(): Promise<Written> {
-    const shouldThrottle = () => this.#source?.isServing() ?? false;
-    const { signal } = this.#abort;
-    this.#writing ??= this.#write(this.#source?.lineage, { shouldThrottle, signal }).finally(() => {
-      this.#writing = undefined;
+    this.#periodic?.abort();
+    this.#next ??= Promise.resolve(this.#writing).then(() => {
+      this.#next = undefined;
+      return this.#begin(this.#abort.signal);
     });
-    return this.#writing;
+    return this.#next;
   }
 
   /** Aborts any write in progress and writes the final snapshot. Resolves to the error if that fails. */
   async finish(lineage: NodeCore["lineage"], stop?: StopKind): Promise<CacheError | undefined> {
     this.#abort.abort();
+    this.#periodic?.abort();
     clearTimeout(this.#timer);
     const keeper = lineage !== undefined && stop === "outlived" ? this.#keepPlace(lineage) : undefined;
-    await this.#writing?.catch(() => {});
+    await this.#writing;
     await this.#resuming;
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
     keeper?.stop();
@@ -177,11 +184,23 @@ export class Snapshots {
     // Schedule nothing once the node is stopping, because another node may then take over the data folder.
     if (snapshotEveryMs === 0 || this.#abort.signal.aborted) return;
     this.#timer = setTimeout(() => {
-      const isDue = this.#source?.lineage !== undefined;
-      const written = isDue ? this.write() : Promise.resolve();
-      // `#write` has already logged and counted any failure.
-      void written.catch(() => {}).finally(() => this.#schedule());
+      if (this.#source?.lineage !== undefined && this.#writing === undefined) {
+        this.#periodic = new AbortController();
+        void this.#begin(this.#periodic.signal);
+      }
+      void Promise.resolve(this.#writing).then(() => this.#schedule());
     }, snapshotEveryMs).unref();
+  }
+
+  #begin(signal: AbortSignal): Promise<Written> {
+    const shouldThrottle = (): boolean => this.#source?.isServing() ?? false;
+    const written = this.#write(this.#source?.lineage, { shouldThrottle, signal });
+    // `#write` has already logged and counted any failure.
+    const ended = (): void => {
+      this.#writing = undefined;
+    };
+    this.#writing = written.then(ended, ended);
+    return written;
   }
 
   async #write(lineage: NodeCore["lineage"], options: WriteOptions): Promise<Written> {

@@ -9,8 +9,8 @@ import { printResult } from "../output/output.ts";
 import { exportCommand } from "./snapshot-export.ts";
 import { importCommand } from "./snapshot-import.ts";
 
-/** Timeout for one node's snapshot: writing gigabytes to a slow disk takes minutes. */
-const WRITE_MS_MAX = 600_000;
+/** Writing gigabytes to a slow disk can take ten minutes, and a node first finishes an earlier command's. */
+const WRITE_MS_MAX = 1_200_000;
 
 export function snapshotCommand(): Command {
   const write = new Command("write").description("write a snapshot on every node now (the default)");

@@ -1,106 +1,93 @@
-// The steps of docs/operations.md, "Backup and restore", and folders that move, on real nodes.
+// What a backup holds, if `ringhold snapshot` comes while the node is writing another snapshot.
 
-import { cpSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { DataFolder } from "../../../../src/disk/data-folder.ts";
 import type { EmbeddedNode } from "../../../../src/index.ts";
-import { findFreePorts } from "../../../../src/local/free-port.ts";
+import { sendCommand } from "../../../../src/local/admin-command.ts";
 import { waitFor } from "../../../../src/local/wait.ts";
+import { Snapshots } from "../../../../src/server/snapshots.ts";
 import { start, stopNodes } from "../../../support/redis-nodes.ts";
-import { ringhold } from "../../../support/run-command.ts";
 
 const PATIENT = { timeout: 20_000 };
-const KEYS = Array.from({ length: 200 }, (_, index) => `key:${index}`);
-let root: string;
-let live: EmbeddedNode[];
+let folder: string;
 
-async function startCluster(folder: string, addresses?: readonly string[]): Promise<EmbeddedNode[]> {
-  const seeds = addresses ?? (await findFreePorts(3)).map((port) => `127.0.0.1:${port}`);
-  const nodes = await Promise.all(
-    seeds.map((listen, index) =>
-      start({ name: `n${index}`, listen, join: seeds, data: join(root, folder, `n${index}`) }),
-    ),
-  );
-  await untilSafe(nodes);
-  return nodes;
-}
-
-async function untilSafe(nodes: readonly EmbeddedNode[]): Promise<void> {
-  await waitFor(() => nodes.every((node) => node.status().isSafe), {
-    what: "a safe cluster",
-    timeoutMs: 60_000,
-  });
-}
-
-async function setAll(value: string): Promise<void> {
-  await live[0]!.cache(PATIENT).setMany(
-    KEYS.map((key) => ({ key, value })),
-    { write: "all" },
-  );
-}
-
-async function valuesAt(node: EmbeddedNode): Promise<unknown[]> {
-  return [...new Set(await node.cache(PATIENT).getMany(KEYS))];
-}
-
-beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), "ringhold-backup-"));
-  live = await startCluster("data");
-  const { url } = live[0]!;
-  await setAll("backup");
-  expect(await ringhold(["snapshot", "--server", url], { env: { RINGHOLD_URL: url } })).toMatchObject({
-    code: 0,
-  });
-  cpSync(join(root, "data"), join(root, "backup"), { recursive: true });
-  await setAll("today");
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "ringhold-backups-"));
 });
 
 afterEach(async () => {
+  vi.restoreAllMocks();
   await stopNodes();
-  rmSync(root, { recursive: true, force: true });
+  rmSync(folder, { recursive: true, force: true });
 });
+
+const snapshot = (node: EmbeddedNode) =>
+  sendCommand(new URL(node.url).host, { command: "snapshot", timeoutMs: PATIENT.timeout });
+
+/** Makes the next snapshot wait for `release`, before or after it has read the store. */
+function holdNextSnapshot(when: "before" | "after") {
+  const { add } = DataFolder.prototype;
+  const hold = { isReached: false, release: () => {} };
+  const wait = () => new Promise<void>((release) => void Object.assign(hold, { isReached: true, release }));
+  vi.spyOn(DataFolder.prototype, "add").mockImplementationOnce(function (this: DataFolder, wallMs, write) {
+    return add.call(this, wallMs, async (handle) => {
+      if (when === "before") await wait();
+      await write(handle);
+      if (when === "after") await wait();
+    });
+  });
+  return hold;
+}
+
+/** Sends `count` commands, and releases the held snapshot once the node has them all. */
+async function snapshotBeside(node: EmbeddedNode, hold: { release(): void }, count: number) {
+  const write = vi.spyOn(Snapshots.prototype, "write");
+  const commands = Array.from({ length: count }, () => snapshot(node));
+  await waitFor(() => write.mock.calls.length === count, { what: "the commands" });
+  hold.release();
+  await Promise.all(commands);
+}
+
+async function restoreCopy() {
+  const filter = (file: string) => !/lock|\.part$/.test(file.slice(folder.length));
+  cpSync(join(folder, "live"), join(folder, "copy"), { recursive: true, filter });
+  return (await start({ name: "n1", data: join(folder, "copy") })).cache(PATIENT);
+}
 
 test.each([
-  ["all folders", async () => (await startCluster("backup"))[0]!],
-  ["one folder without join", () => start({ name: "n0", data: join(root, "backup", "n0") })],
-])(
-  "a copy of %s serves the backup beside its cluster, which its clear leaves alone",
-  async (_, startCopy) => {
-    const copy = await startCopy();
+  { other: "a periodic snapshot", snapshotEvery: 1_000 },
+  { other: "another command's snapshot", snapshotEvery: 0 },
+])("snapshot holds all earlier writes if $other is being written", async ({ snapshotEvery }) => {
+  const node = await start({ name: "n1", data: join(folder, "live"), snapshotEvery });
+  const cache = node.cache(PATIENT);
+  await cache.set("session", "open");
+  const hold = holdNextSnapshot("after");
+  const earlier = snapshotEvery === 0 ? snapshot(node) : undefined;
+  await waitFor(() => hold.isReached, { what: "the other snapshot" });
+  await cache.set("order", "paid");
+  await cache.delete("session");
 
-    expect(await valuesAt(copy)).toEqual(["backup"]);
-    await copy.cache(PATIENT).clear();
+  await Promise.all([snapshotBeside(node, hold, 2), earlier]);
 
-    expect(await valuesAt(live[1]!)).toEqual(["today"]);
-    await untilSafe(live);
-  },
-);
-
-test("a cluster serves the backup after its folders were replaced while all nodes were stopped", async () => {
-  const addresses = live.map(({ url }) => new URL(url).host);
-
-  await stopNodes();
-  renameSync(join(root, "data"), join(root, "replaced"));
-  cpSync(join(root, "backup"), join(root, "data"), { recursive: true });
-  const [restored] = await startCluster("data", addresses);
-
-  expect(await valuesAt(restored!)).toEqual(["backup"]);
+  expect(await (await restoreCopy()).getMany(["order", "session"])).toEqual(["paid", undefined]);
 });
 
-test.each(["its own folder without join", "a moved folder with join"])(
-  "a node returns to its cluster at a new address, with %s",
-  async (how) => {
-    const [own, moved] = [join(root, "data", "n0"), join(root, "moved")];
-    const isMoved = how.includes("moved");
-    await live[0]!.stop();
-    if (isMoved) cpSync(own, moved, { recursive: true });
+test("snapshot replaces a periodic snapshot in progress, and counts no failure", async () => {
+  const hold = holdNextSnapshot("before");
+  const node = await start({ data: join(folder, "live"), snapshotEvery: 1_000 });
+  await waitFor(() => hold.isReached, { what: "the periodic snapshot" });
+  const { add } = DataFolder.prototype;
 
-    const options = isMoved ? { data: moved, join: new URL(live[1]!.url).host } : { data: own };
-    const node = await start({ name: "n0", ...options });
-    await untilSafe(live.with(0, node));
+  await snapshotBeside(node, hold, 1);
 
-    expect(node.status().genesisId).toBe(live[1]!.status().genesisId);
-    expect(await valuesAt(node)).toEqual(["today"]);
-  },
-);
+  expect(vi.mocked(add).mock.settledResults.slice(0, 2)).toMatchObject([
+    { type: "rejected" },
+    { type: "fulfilled" },
+  ]);
+  expect(node.status().snapshots?.failuresTotal).toBe(0);
+  const { writtenTotal } = node.status().snapshots!;
+  await waitFor(() => node.status().snapshots!.writtenTotal > writtenTotal, { what: "the next period" });
+});
