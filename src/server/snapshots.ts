@@ -100,6 +100,11 @@ export class Snapshots {
         { file },
         "the snapshot may be a copy: only the option join leads to its cluster",
       );
+    if (head.node !== this.#options.name)
+      this.#logger[head.members.length > 1 ? "warn" : "info"](
+        { file, writtenBy: head.node },
+        "the snapshot was written under another name: keys may move, and a full cache evicts some",
+      );
     const keeper = this.#keepPlace(isCopy ? { ...head, members: [] } : head);
     await this.#restored.load(snapshot).finally(() => keeper.stop());
   }

@@ -1,4 +1,4 @@
-// What a backup holds, if `ringhold snapshot` comes while the node is writing another snapshot.
+// Backups of real nodes: taken while another snapshot is being written, and restored under another name.
 
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -90,4 +90,18 @@ test("snapshot replaces a periodic snapshot in progress, and counts no failure",
   expect(node.status().snapshots?.failuresTotal).toBe(0);
   const { writtenTotal } = node.status().snapshots!;
   await waitFor(() => node.status().snapshots!.writtenTotal > writtenTotal, { what: "the next period" });
+});
+
+test.each([
+  { name: "n2", named: [] },
+  { name: "renamed", named: ["n2"] },
+])("startNode as $name warns of the names $named, given the snapshot of n2", async ({ name, named }) => {
+  const data = join(folder, "live");
+  await start({ name: "n2", data, join: new URL((await start()).url).host });
+  await stopNodes();
+  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+
+  await start({ name, data, logger, join: new URL((await start()).url).host });
+
+  expect(logger.warn.mock.calls.flatMap(([facts]) => facts.writtenBy ?? [])).toEqual(named);
 });
