@@ -15,6 +15,8 @@ export type Mark =
   | "late write under an early ballot"
   | "handover waits for a link"
   | "isolation ends without a ring"
+  | "displaced node meets restarted members"
+  | "displaced node finds its namesake awaited"
   | "unknown outcome given up";
 
 let listener: ((name: Mark) => void) | undefined;

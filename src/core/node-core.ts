@@ -98,6 +98,11 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#parts.cluster.linkGeneration;
   }
 
+  /** Whether this node says in a handshake that it has a snapshot, which gives it priority as a founder. */
+  get isWarm(): boolean {
+    return this.#parts.bootstrap.isWarm;
+  }
+
   /**
    * If a later process has taken the peer's name: the message to send before refusing the peer's link. A
    * process at the peer's own address counts only while it is connected (`isLaterLinked`).

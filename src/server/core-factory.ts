@@ -38,6 +38,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly mayExit?: boolean;
   readonly stopKind?: NodeCore["stopKind"];
   readonly linkGeneration?: number;
+  readonly isWarm?: boolean;
   noticeIfSuperseded?: NodeCore["noticeIfSuperseded"];
   standing?: NodeCore["standing"];
   wouldJoin?(genesisId: string, now: Now): boolean;

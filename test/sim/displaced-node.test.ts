@@ -23,3 +23,30 @@ test("A full restart keeps all entries while a displaced node without seeds is l
 
   expect(readLoadedKeys(world, world.startClient("c2", seeds), { count: 30, read: "quorum" })).toEqual([]);
 });
+
+test("A full restart keeps all entries while a removed node, which once loaded a snapshot, is joining", async () => {
+  const world = new World({ ...UNDISTURBED, seed: 1, hashes: await loadHashes(), snapshotEveryMs: 1_000 });
+  world.bootCluster(4);
+  const members = ["n2", "n3", "n4"];
+  const seeds = members.map((id) => `${id}:7400`);
+  loadKeys(world, world.startClient("c1", seeds), 30, "all");
+  world.run(3_000);
+  world.crash("n1");
+  world.restart("n1");
+  world.awaitSettled("n1 to restart from its snapshot", 30_000);
+  const stateOfN1 = (id: string) =>
+    world.node(id).status?.members.find((each) => each.id === "n1")?.ringState;
+  const heal = world.partition(["n1"], members);
+  world.await("n1 to be removed", () => stateOfN1("n2") === "evicted", 120_000);
+  world.run(3_000);
+  heal();
+  const isJoining = () => stateOfN1("n1") === "joining" && world.node("n1").ringId !== "";
+  world.await("n1 to be joining", isJoining, 60_000);
+
+  for (const id of members) world.crash(id);
+  world.await("n1 to look for a cluster", () => world.node("n1").genesisId === "", 60_000);
+  for (const id of members) world.restart(id);
+  world.awaitSettled("the members to be back", 60_000);
+
+  expect(readLoadedKeys(world, world.startClient("c2", seeds), { count: 30, read: "quorum" })).toEqual([]);
+});

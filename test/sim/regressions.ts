@@ -72,6 +72,16 @@ export const REGRESSIONS: Readonly<
     seed: 9900009,
     fault: "a node that woke to find its name taken reported that it had discarded all slots",
   },
+  "displaced node meets restarted members": {
+    scenario: "leftover",
+    seed: 43,
+    fault: "the restarted members waited for ever for the cluster that a displaced process claimed to know",
+  },
+  "displaced node finds its namesake awaited": {
+    scenario: "leftover",
+    seed: 44,
+    fault: "a displaced process took the place of a member that was about to restore its snapshot",
+  },
   "unknown outcome given up": {
     scenario: "contended-kill",
     seed: 305,

@@ -100,6 +100,11 @@ export class Bootstrap {
     return this.#former !== undefined;
   }
 
+  /** Whether this node had a snapshot to restore when it last began to look for a cluster. */
+  get isWarm(): boolean {
+    return this.#formation.isWarm;
+  }
+
   /** Whole milliseconds since the cluster was founded; 0 without a cluster. */
   ageMs(now: Now): number {
     return this.#id === "" ? 0 : Math.max(0, Math.floor(now.monoMs - this.#foundedMs));
@@ -159,6 +164,7 @@ export class Bootstrap {
     this.#mayLeaveAtMs = now.monoMs + OVER_SPACING_MS;
     this.#noteFormer(this.#id, cluster.membership.possiblyLiveAddresses, now).joinedRing = cluster.ring;
     this.#id = "";
+    this.#beginElection();
     outbox.effects.push({ kind: "unlink" });
     const seeds = [...options.seeds, ...cluster.membership.possiblyLiveAddresses];
     cluster.begin(now, { isFounder: false, seeds });
@@ -176,14 +182,13 @@ export class Bootstrap {
 
   /** Abandons this node's cluster, and starts to join the competing cluster that `node` belongs to. */
   follow(node: NodeIdentity, now: Now): void {
-    const { cluster, options } = this.#parts;
     this.#noteFormer(node.genesisId, [], now);
     this.#yieldedId = this.#id;
     // This node replaces a lost member, or has lasted in its own cluster.
     this.#parts.probation.end();
     this.#abandon();
-    this.#formation = new BootstrapElection(options.id, options.seeds);
-    cluster.startOver(now, { isFounder: false, seed: node.address });
+    this.#beginElection();
+    this.#parts.cluster.startOver(now, { isFounder: false, seed: node.address });
   }
 
   called(by: NodeIdentity, now: Now): void {
@@ -195,7 +200,7 @@ export class Bootstrap {
 
   looked(results: readonly DiscoveryResult[], now: Now): void {
     const { cluster, outbox } = this.#parts;
-    if (cluster.membership.hasOutlivedNamesake(results)) {
+    if (cluster.membership.hasOutlivedNamesake(results, this.#ringSize)) {
       this.#endStandby(results, now);
       return;
     }
@@ -221,10 +226,20 @@ export class Bootstrap {
     this.#noteFormer(this.#id, [], now);
     this.#foundersMin = majorityOf(this.#ringSize);
     this.#abandon();
+    this.#beginElection();
     for (let slot = 0; slot < SLOT_COUNT; slot++) store.drop(slot as Slot);
     const met = results.flatMap((result) => result.met.map(({ address }) => address));
     const seeds = [...(options.seeds.length > 0 ? options.seeds : [options.address]), ...met];
     cluster.begin(now, { isFounder: false, seeds });
+  }
+
+  /**
+   * A node ranks by what it can restore now, not by what it once loaded. A founder without a snapshot starts
+   * another family of clusters, and all nodes that join it discard theirs.
+   */
+  #beginElection(): void {
+    const { loaded, options } = this.#parts;
+    this.#formation = new BootstrapElection(options.id, options.seeds, loaded.isKept);
   }
 
   #noteFellow({ id, genesisId }: NodeIdentity): void {

@@ -12,7 +12,6 @@ import { mark } from "../../base/marks.ts";
 import { type ClusterView, majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { Membership } from "../membership/membership.ts";
-import { hasEnded } from "../membership/namesake.ts";
 import { isAwaited, isOut } from "../membership/record-merge.ts";
 import { MERGE, RECOVERY, ZONE_GROUPS } from "../messages/capabilities.ts";
 import { isInRing, type MemberRecord } from "../messages/members.ts";
@@ -312,7 +311,7 @@ export class LiveClusterView implements ClusterView {
   /** Recomputes the rings if records have changed, and notifies the listener. */
   refresh(now: Now): void {
     const { viewVersion, hasTable, namesake } = this.membership;
-    if (namesake !== undefined && (hasTable || hasEnded(namesake))) {
+    if (namesake !== undefined && (hasTable || this.#boots.mayTakeNameOf(namesake))) {
       this.#renew(this.#boots.prepareForNamesake(namesake, now), now);
       return;
     }

@@ -59,6 +59,8 @@ export class MembershipBoots {
   linkGeneration: number;
   /** The addresses that this node dials while it stands by for a namesake. */
   #standbySeeds: readonly string[] = [];
+  /** Whether this process has ever stood by for a namesake. */
+  #wasDisplaced = false;
 
   constructor(parts: MembershipBootsParts, view: Pick<ClusterView, "ring" | "allSupport">, now: Now) {
     const { generation, seeds } = parts.options;
@@ -90,6 +92,16 @@ export class MembershipBoots {
     return { generation, seeds, place, outGeneration: as.seed === undefined ? outGeneration : 0 };
   }
 
+  /**
+   * Whether the namesake has given up the name. After a full restart, its place is kept for the process that
+   * has its snapshot. That is not one that it has displaced, but may be a new one whose clock is behind.
+   */
+  mayTakeNameOf(namesake: MemberRecord): boolean {
+    const isKept = this.#wasDisplaced && isAwaited(namesake);
+    mark("displaced node finds its namesake awaited", isKept);
+    return hasEnded(namesake) && !isKept;
+  }
+
   /** Prepares to stand by while a later process has this node's name, or to restart once that has ended. */
   prepareForNamesake(namesake: MemberRecord, now: Now): Boot {
     if (this.membership.hasTable) this.#standbySeeds = this.#memberAddresses();
@@ -99,7 +111,10 @@ export class MembershipBoots {
       place: configuredPlace(this.membership.self),
     };
     this.isFounder = false;
-    if (!hasEnded(namesake)) return { ...boot, generation, namesake };
+    if (!this.mayTakeNameOf(namesake)) {
+      this.#wasDisplaced = true;
+      return { ...boot, generation, namesake };
+    }
     this.linkGeneration = Math.max(namesake.generation + 1, Math.floor(now.wallMs));
     return { ...boot, generation: this.linkGeneration, outGeneration: generation };
   }

@@ -5,7 +5,7 @@
 //
 // 1. all seeds answered, and so did all nodes that dialled this one (see below for silent seeds),
 // 2. none of them knows a cluster,
-// 3. it ranks first: nodes that loaded a snapshot come first, then the lowest name (nodes of earlier builds
+// 3. it ranks first: nodes that can restore a snapshot come first, then the lowest name (nodes of earlier builds
 //    are not ranked: they wait for a cluster forever),
 // 4. the previous round, which ended before this one began, met exactly the same processes,
 // 5. and no node that ranks before it or knows a cluster dialled it meanwhile. Otherwise it starts again.
@@ -17,7 +17,7 @@
 // - Otherwise Q met P in both rounds, and ranks before P, since Q founded. Q's first round dialled P. If P's
 //   rounds had begun by then, that dial made P start again. If they began later, they met the higher-ranked
 //   Q. Either way P did not found a cluster.
-// Whether a process loaded a snapshot never changes, so all nodes compute the same ranking. The argument
+// A node's rank does not change while it has no cluster, so all nodes compute the same ranking. The argument
 // needs no clocks and no timely answers.
 //
 // A silent seed may be off, or belong to a cluster that is only partitioned. If most seeds answer
@@ -53,11 +53,15 @@ export class BootstrapElection {
   /** Whether a higher-ranked node or a cluster member dialled this node since the last discovery round. */
   #isVoid = false;
 
-  /** @param isWarm Whether this node loaded data from a snapshot. */
+  /** @param isWarm Whether this node holds the data of a snapshot, which it would restore as the founder. */
   constructor(self: MemberId, seeds: readonly string[], isWarm = false) {
     this.#self = { id: self, isWarm };
     this.#isSingleName = isSingleName(seeds);
     this.#isSingleSeed = seeds.length === 1 && !isLoopbackHost(hostOf(seeds[0]!));
+  }
+
+  get isWarm(): boolean {
+    return this.#self.isWarm === true;
   }
 
   /** Handles an incoming dial. Restarts the election if the caller ranks higher or has a cluster. */

@@ -49,7 +49,7 @@ import { MemberEvictionGuard } from "./member-eviction-guard.ts";
 import { type EvictionPace, MemberEvictor } from "./member-evictor.ts";
 import { isRefusing, type Member, MemberTable } from "./member-table.ts";
 import { MemberTableSync } from "./member-table-sync.ts";
-import { namesakeAfter } from "./namesake.ts";
+import { namesakeAfter, showsEnd } from "./namesake.ts";
 import { ProbeScheduler, type ProbeView } from "./probe-scheduler.ts";
 import { isAwaited, isOut } from "./record-merge.ts";
 
@@ -389,9 +389,9 @@ export class Membership {
   }
 
   /** Whether this discovery round shows that the namesake has ended, and no member is left to say so. */
-  hasOutlivedNamesake(sights: readonly DiscoveryResult[]): boolean {
-    const listed = sights.find(({ at }) => at === this.#namesake?.address)?.listed;
-    return !this.#isToldOfNamesake && listed?.every(({ answer }) => answer === "refused") === true;
+  hasOutlivedNamesake(sights: readonly DiscoveryResult[], ringSize: number): boolean {
+    const namesake = this.#namesake;
+    return namesake !== undefined && !this.#isToldOfNamesake && showsEnd(sights, namesake, ringSize);
   }
 
   /** Records a node that dialled this node before this node had joined a cluster. */

@@ -4,9 +4,9 @@
 // The earlier process therefore *stands by* once it hears of its namesake. It leaves its ring, and answers no
 // probes, which would keep the namesake's record alive. It goes on dialling the members, which tell it that
 // record. When the namesake has died or left, it rejoins as a restarted node does
-// (`liveness/membership-boots.ts`). If all members were displaced, none may be left to tell it. So a node
-// that is told nothing dials the namesake, and looks for a cluster anew if the connection is refused
-// (`lifecycle/bootstrap.ts`). Silence is no such evidence: the namesakes may serve behind a partition.
+// (`liveness/membership-boots.ts`). If all members were displaced or have restarted, none can tell it. So a
+// node that is told nothing dials the namesake too, and looks for a cluster anew if it finds evidence of the
+// end (`lifecycle/bootstrap.ts`). Silence is no evidence: the namesakes may serve behind a partition.
 //
 // Both may advertise one address, such as a DNS name that now leads to the later process. But a higher
 // generation at a node's own address may also be its predecessor, whose clock was ahead. A node finds that
@@ -14,6 +14,7 @@
 
 import { mark } from "../../base/marks.ts";
 import { type GossipMessage, type MemberRecord, recordsOf } from "../messages/members.ts";
+import type { DiscoveryResult } from "../state-machine.ts";
 import { absentRecord, isOut, isPlausible, mergeRecords } from "./record-merge.ts";
 
 /** A process, as its member record or its handshake describes it. */
@@ -37,6 +38,19 @@ export function supersedes(record: MemberRecord, boot: NodeBoot, isAnyAddress = 
 /** Whether the namesake has given up the name. */
 export function hasEnded({ liveness, ringState }: MemberRecord): boolean {
   return liveness === "dead" || isOut(ringState);
+}
+
+/**
+ * Whether a discovery round shows that the namesake or its cluster has ended: its port refuses connections,
+ * or as many nodes as half of the ring have no cluster. They cannot found one until this node forgets its own.
+ */
+export function showsEnd(sights: readonly DiscoveryResult[], namesake: NodeBoot, ringSize: number): boolean {
+  const listed = sights.find(({ at }) => at === namesake.address)?.listed;
+  if (listed?.every(({ answer }) => answer === "refused") === true) return true;
+  const clusterless = sights.flatMap(({ met }) => met).filter(({ genesisId }) => genesisId === "");
+  const haveRestarted = 2 * new Set(clusterless.map(({ id }) => id)).size >= Math.max(1, ringSize);
+  mark("displaced node meets restarted members", haveRestarted);
+  return haveRestarted;
 }
 
 /** Merges what a message says about this node's namesake into the `known` record, if there is either. */

@@ -124,8 +124,8 @@ export const FINGERPRINTS = "fingerprints";
 export const KEEP_PLACE = "keep-place";
 
 /**
- * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
- * choose which of them founds a cluster. Other capabilities depend only on the software release.
+ * A node announces this capability if it loaded a snapshot, until it looks for a cluster again without that
+ * data. It gives the node priority as a founder. Other capabilities depend only on the software release.
  */
 export const IS_WARM = "is-warm";
 

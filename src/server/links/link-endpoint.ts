@@ -47,11 +47,12 @@ export interface LinkEndpointSetup extends ConnectionBudget {
 }
 
 export interface LinkEndpointPorts {
-  readonly identity: Omit<LocalIdentity, "genesisId" | "generation">;
+  readonly identity: Omit<LocalIdentity, "genesisId" | "generation" | "isWarm">;
   readonly barrier: ReadBarrier;
   /** The cluster ID; "" while unknown. */
   genesisId(): string;
   generation(): number;
+  isWarm(): boolean;
   standing(): LocalIdentity["standing"];
   /** Called with each authenticated incoming connection. Returns the handlers for its messages. */
   accept(link: Link): LinkHandlers;
@@ -181,6 +182,7 @@ export class LinkEndpoint {
       ...this.#ports.identity,
       generation: this.#ports.generation(),
       genesisId: this.#ports.genesisId(),
+      isWarm: this.#ports.isWarm(),
       standing: this.#ports.standing(),
     };
   }

@@ -55,6 +55,15 @@ class UnmergingNode extends WrappedNode {
   }
 }
 
+/** A broken node that claims a founder's priority for as long as it runs, if it started from a snapshot. */
+class EverWarm extends WrappedNode {
+  readonly #wasWarm = this.core.isWarm;
+
+  override get isWarm() {
+    return this.#wasWarm;
+  }
+}
+
 class HastyStopper extends WrappedNode {
   override get mayExit(): boolean {
     return true;
@@ -178,6 +187,13 @@ export const RECOVERY_MUTANTS: readonly Control[] = [
     },
     scenario: "backup-drill",
     catches: ["no acknowledged write lost"],
+  },
+  {
+    name: "ever-warm",
+    title: "a node that has dropped its snapshot's data still says that it can restore them",
+    overrides: { createNode: (...made) => new EverWarm(...made) },
+    scenario: "leftover",
+    catches: ["liveness"],
   },
   {
     name: "no-restore-tombstone",

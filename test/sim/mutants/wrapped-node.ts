@@ -38,6 +38,10 @@ export class WrappedNode implements NodeMachine {
     return this.core.linkGeneration;
   }
 
+  get isWarm() {
+    return this.core.isWarm;
+  }
+
   noticeIfSuperseded(peer: NodeBoot, isLaterLinked: boolean) {
     return this.core.noticeIfSuperseded?.(peer, isLaterLinked);
   }

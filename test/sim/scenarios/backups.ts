@@ -87,3 +87,43 @@ export const allDisplaced: Scenario = {
       throw new Violation("no acknowledged write lost", `${misses} of ${KEYS} keys are deleted`);
   },
 };
+
+export const leftover: Scenario = {
+  name: "leftover",
+  title: "A displaced process is still running when all members restart: all entries are restored.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const node = { replicas: chance.pick([1, 3, 3])! };
+    const world = make({ ...UNDISTURBED, isFull: false, snapshotEveryMs: 5_000, node });
+    const ids = ["n1", "n2", "n3"];
+    const seeds = ids.map((id) => `${id}:7400`);
+    const start = (id: string) => world.startNode(id, { isFounder: false, seeds });
+    const shutDown = (some: readonly string[]): void => {
+      for (const id of some) world.node(id).shutDown(20_000);
+      world.await("the nodes to end", () => some.every((id) => !world.node(id).isRunning), 21_000);
+    };
+    for (const id of ids) start(id);
+    world.awaitSettled("the cluster to form", 30_000);
+    if (chance.chance(0.7)) {
+      shutDown(ids);
+      for (const id of ids) start(id);
+      world.awaitSettled("the nodes to restart from snapshots", 60_000);
+    }
+    const twin = world.startTwin(chance.pick(["n1", "n1", "n2"])!);
+    world.await("the twin to be ready", () => twin.status?.isReady === true, 30_000);
+    const addresses = ids.map((id) => world.node(id).address);
+    loadKeys(world, world.startClient("c1", addresses), KEYS, "all");
+    world.run(3_000);
+
+    shutDown(ids);
+    world.run(chance.pick([0, 1_000, 8_000, 40_000])!);
+    for (const id of chance.shuffled(ids)) {
+      start(id);
+      world.run(chance.pick([0, 0, 20, 1_000, 4_000])!);
+    }
+    world.await("the members to be ready", () => ids.every((id) => world.node(id).status?.isReady), 90_000);
+
+    const [lost] = readLoadedKeys(world, world.startClient("c2", addresses), { count: KEYS, read: "quorum" });
+    if (lost !== undefined) throw new Violation("no acknowledged write lost", describeRecorded(lost));
+  },
+};

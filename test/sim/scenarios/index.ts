@@ -2,7 +2,7 @@
 
 import type { Scenario } from "../runner/run-seed.ts";
 import { AVAILABILITY_SCENARIOS } from "./availability.ts";
-import { allDisplaced, backupDrill } from "./backups.ts";
+import { allDisplaced, backupDrill, leftover } from "./backups.ts";
 import { loss, stalls } from "./bad-links.ts";
 import { batchedCommits, fullBudget } from "./budget.ts";
 import { calm } from "./calm.ts";
@@ -98,6 +98,7 @@ export const SCENARIOS: readonly Scenario[] = [
   twin,
   stoppedTwin,
   allDisplaced,
+  leftover,
   backupDrill,
   replacement,
   surge,

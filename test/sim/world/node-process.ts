@@ -53,6 +53,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly stopKind?: StopKind | undefined;
   standing?(now: Now): NodeIdentity["standing"];
   readonly linkGeneration?: number | undefined;
+  readonly isWarm?: boolean | undefined;
   noticeIfSuperseded?: NodeCore["noticeIfSuperseded"];
   wouldJoin?: NodeCore["wouldJoin"];
 }
@@ -126,8 +127,6 @@ export class NodeProcess implements Endpoint {
   release: Release | undefined;
   /** The node's snapshot files, oldest first. They survive a crash. */
   readonly disk: Snapshot[] = [];
-  /** Whether the running process started from a snapshot. */
-  isWarm = false;
   /** The ID of the node's current ring; "" if it has none. */
   ringId: RingId | "" = "";
   readonly #env: NodeEnvironment;
@@ -217,7 +216,6 @@ export class NodeProcess implements Endpoint {
   /** Loads the latest snapshot into the store. Returns `undefined` if snapshots are disabled. */
   #load(store: Store): WarmStart | undefined {
     const file = this.disk.at(-1);
-    this.isWarm = file !== undefined;
     if (this.#env.snapshotEveryMs === 0) return undefined;
     if (file === undefined) return { genesisId: "", wallMs: 0, members: [], rules: [] };
     const { stop } = file;
@@ -633,7 +631,8 @@ export class NodeProcess implements Endpoint {
 
   introduce(): NodeIdentity {
     const generation = this.#core?.linkGeneration ?? this.#generation;
-    const { id, address, genesisId, founds, isWarm } = this;
+    const { id, address, genesisId, founds } = this;
+    const isWarm = this.#core?.isWarm === true;
     const standing = supports(this.release, MERGE) ? this.#core?.standing?.(this.loop.now) : undefined;
     return { id, generation, address, genesisId, founds, isWarm, standing };
   }
