@@ -51,6 +51,8 @@ export interface ClusterView {
   isMember(member: MemberId): boolean;
   /** Whether the member has been dead for so long that it is about to be evicted from the ring. */
   isCondemned(member: MemberId): boolean;
+  /** Whether a restarted cluster goes on without the member, and keeps its place because it was loading. */
+  isLoadingLate(member: MemberId): boolean;
   /** Whether the member has left the ring. Its process may still run, with an outdated view of the ring. */
   hasLeft(member: MemberId): boolean;
   /** Whether the member has the capability, or its capabilities are still unknown. */

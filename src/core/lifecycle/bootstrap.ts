@@ -13,7 +13,8 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import { BootstrapElection } from "../membership/bootstrap-election.ts";
-import { isInRing } from "../messages/members.ts";
+import { isAwaited } from "../membership/record-merge.ts";
+import { isInRing, type MemberRecord } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { Probation } from "../rebalance/probation.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
@@ -25,8 +26,8 @@ import type { SnapshotRestoreState } from "./snapshot-restore-state.ts";
 
 /**
  * How long to wait for the members of this node's previous cluster. After this time, a cluster that restarted
- * from snapshots evicts the absent members, and a node without a cluster may found one. Members that come
- * back later join as new members.
+ * from snapshots evicts the absent members that are not loading theirs, and a node without a cluster may
+ * found one. Members that come back later join as new members.
  */
 const FORMER_MS_MAX = 10_000;
 
@@ -74,6 +75,8 @@ export class Bootstrap {
   #mayLeaveAtMs = Number.NEGATIVE_INFINITY;
   /** When to evict the snapshot's members that have not returned after a full cluster restart. */
   #restoreUntilMs = Number.POSITIVE_INFINITY;
+  /** Whether a majority of the ring answered when this founder last checked for those members. */
+  #hadMajority = false;
   #reviewedMs = 0;
   /** Whether a live cluster has refused this node. Its later silence does not mean that it has ended. */
   #wasRefused = false;
@@ -118,8 +121,9 @@ export class Bootstrap {
   /** Whether the cluster restarted from snapshots and is still waiting for its old members to return. */
   get isRestoring(): boolean {
     const { cluster } = this.#parts;
-    const isAwaited = this.#parts.loaded.isRestoring && cluster.own.ringState !== "active";
-    return this.#restoreUntilMs !== Number.POSITIVE_INFINITY || isAwaited;
+    const isInWarmUp = this.#parts.loaded.isRestoring && cluster.own.ringState !== "active";
+    if (this.#restoreUntilMs !== Number.POSITIVE_INFINITY || isInWarmUp) return true;
+    return isRestarted(this.#id) && cluster.membership.records().some((record) => this.#isLoading(record));
   }
 
   /** Whether the founder is still waiting for nodes with snapshots. No node evicts a member meanwhile. */
@@ -151,6 +155,9 @@ export class Bootstrap {
    * member records may have changed.
    */
   review(now: Now): void {
+    // A founder that was paused has yet to read who has returned or is loading.
+    if (now.monoMs - this.#reviewedMs > FORMER_MS_MAX / 2)
+      this.#restoreUntilMs = Math.max(this.#restoreUntilMs, now.monoMs + FORMER_MS_MAX);
     this.#reviewedMs = now.monoMs;
     if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
     const { cluster, options, outbox } = this.#parts;
@@ -291,6 +298,7 @@ export class Bootstrap {
   #founded(id: string, now: Now): void {
     const { loaded } = this.#parts;
     if (loaded.formerMembers.length > 0) this.#restoreUntilMs = now.monoMs + FORMER_MS_MAX;
+    this.#hadMajority = false;
     this.#id = id;
     this.#foundersMin = 1;
     loaded.belongTo(id);
@@ -328,21 +336,35 @@ export class Bootstrap {
    * After a restart from snapshots, evicts the old members that have not returned. This needs no majority:
    * they never joined the new cluster that this node founded, so they cannot be serving it. Nodes waiting to
    * join are added in the same ring change, so that the data is rebalanced only once.
+   *
+   * Members that are still loading keep their places, and are checked again. A founder that has lost its
+   * majority meanwhile leaves them to the ordinary rules: they may have returned to the other members.
    */
   #giveUpFormerMembers(now: Now): void {
     this.#restoreUntilMs = Number.POSITIVE_INFINITY;
     const { cluster, loaded, outbox } = this.#parts;
-    const absent = loaded.formerMembers.filter(({ id, generation }) => {
+    if (this.#hadMajority && !cluster.hasMajority()) return;
+    this.#hadMajority = cluster.hasMajority();
+    const absent = loaded.formerMembers.flatMap(({ id, generation }) => {
       const record = cluster.membership.get(id);
-      return record?.generation === generation && record.liveness !== "alive" && isInRing(record.ringState);
+      const isAbsent = record?.generation === generation && record.liveness !== "alive";
+      return isAbsent && isInRing(record.ringState) ? [record] : [];
     });
-    if (absent.length === 0) return;
+    const silent = absent.filter((record) => !this.#isLoading(record));
+    if (silent.length < absent.length) this.#restoreUntilMs = now.monoMs + FORMER_MS_MAX;
+    if (silent.length === 0) return;
     const changes = [
-      ...absent.map(({ id }) => ({ id, ringState: "evicted" }) as const),
+      ...silent.map(({ id }) => ({ id, ringState: "evicted" }) as const),
       ...cluster.newcomerIds().map((id) => ({ id, ringState: "warming" }) as const),
     ];
     cluster.membership.commitRingChange(changes, now, outbox.effects);
     cluster.refresh(now);
+  }
+
+  /** Whether the member has not returned since the restart, but has lately said that it is loading. */
+  #isLoading(record: MemberRecord): boolean {
+    const { membership } = this.#parts.cluster;
+    return isAwaited(record) && this.#reviewedMs < membership.excusedUntilMs(record.id) + FORMER_MS_MAX;
   }
 
   #emitBootstrapped(isFounder: boolean): void {

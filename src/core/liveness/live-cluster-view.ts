@@ -196,6 +196,12 @@ export class LiveClusterView implements ClusterView {
     return record?.ringState === "condemned" && record.liveness === "dead";
   }
 
+  isLoadingLate(member: MemberId): boolean {
+    const record = this.membership.get(member);
+    if (record === undefined || !isAwaited(record) || this.#parts.isAwaitingFormerMembers()) return false;
+    return Number.isFinite(this.membership.excusedUntilMs(member));
+  }
+
   hasLeft(member: MemberId): boolean {
     return this.membership.get(member)?.ringState === "left";
   }

@@ -134,6 +134,11 @@ export class MemberEvictor {
 }
 
 /** The time from a member's death until it last said that it is saving or loading. */
-function excusedMsOf({ busyMs, livenessSinceMs }: Member): number {
-  return Math.min(EXCUSED_MS_MAX, Math.max(0, busyMs - livenessSinceMs));
+function excusedMsOf(member: Member): number {
+  return Math.max(0, excusedUntilMsOf(member) - member.livenessSinceMs);
+}
+
+/** When a dead member last said so, as far as that counts; `-Infinity` if it never has. */
+export function excusedUntilMsOf({ busyMs, livenessSinceMs }: Member): number {
+  return Math.min(busyMs, livenessSinceMs + EXCUSED_MS_MAX);
 }

@@ -46,7 +46,7 @@ import { formerRecord, initialRecord } from "./initial-member-records.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import { LocalHealthScore } from "./local-health-score.ts";
 import { MemberEvictionGuard } from "./member-eviction-guard.ts";
-import { type EvictionPace, MemberEvictor } from "./member-evictor.ts";
+import { type EvictionPace, excusedUntilMsOf, MemberEvictor } from "./member-evictor.ts";
 import { isRefusing, type Member, MemberTable } from "./member-table.ts";
 import { MemberTableSync } from "./member-table-sync.ts";
 import { namesakeAfter, showsEnd } from "./namesake.ts";
@@ -280,6 +280,12 @@ export class Membership {
   keepPlace(id: MemberId, now: Now): void {
     const member = this.#table.get(id);
     if (member !== undefined) member.busyMs = now.monoMs;
+  }
+
+  /** See {@link excusedUntilMsOf}. */
+  excusedUntilMs(id: MemberId): number {
+    const member = this.#table.get(id);
+    return member === undefined ? Number.NEGATIVE_INFINITY : excusedUntilMsOf(member);
   }
 
   /** Whether the member announced its own shutdown. */

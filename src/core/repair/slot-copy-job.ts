@@ -512,6 +512,7 @@ export class SlotCopyJob {
     // A copy ahead of a ring change does not wait for a dead member that is about to be evicted. If that
     // member returns, the ring change is planned again.
     if (this.#job.kind === "preCopy" && view.isCondemned(member)) return false;
+    if (view.isLoadingLate(member)) return false;
     return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
   }
 

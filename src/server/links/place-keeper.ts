@@ -2,10 +2,11 @@
 // (`core/membership/member-eviction-guard.ts`). The node is no member at that time, and connects as a client.
 // Rejected: keeping its port open, because a refused connection lets clients and replicas fail over at once.
 
+import { familyOf } from "../../base/connection/cluster-id.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { KEEP_PLACE } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
-import { clientIdentity, type Link } from "../../io/links/link.ts";
+import { clientIdentity, type Link, NO_HANDLERS } from "../../io/links/link.ts";
 import { dialLink } from "../../io/links/link-dial.ts";
 import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
 import type { Credentials } from "../security/credentials.ts";
@@ -18,6 +19,7 @@ const DIAL_MS = 2_000;
 export interface KeptPlace {
   readonly member: MemberId;
   readonly clusterName: string;
+  /** The cluster that wrote the snapshot. If that has restarted since, only the family of its ID is the same. */
   readonly genesisId: string;
   /** Where to begin. A node that answers names the other members. */
   readonly addresses: readonly string[];
@@ -59,26 +61,29 @@ export class PlaceKeeper {
 
   #dial(address: string): void {
     const { clusterName, genesisId, credentials } = this.#place;
+    const isOfCluster = ({ remote }: Link): boolean => familyOf(remote.genesisId) === familyOf(genesisId);
     const retryLater = (): void => void this.#targets.set(address, DIAL_MS);
     this.#targets.set(address, Number.POSITIVE_INFINITY);
     dialLink({
       address,
       path: "client",
       isOperator: true,
-      identity: clientIdentity({ clientId: 1, clusterName, genesisId }),
+      identity: clientIdentity({ clientId: 1, clusterName }),
       secret: credentials.secrets,
       tls: credentials.tls,
       timeoutMs: DIAL_MS,
       signal: this.#abort.signal,
       onLink: (link) => {
+        if (!isOfCluster(link)) return { ...NO_HANDLERS, onClose: retryLater };
         this.#targets.set(address, link);
         return { onMessages: (messages) => this.#learnMembers(messages), onClose: retryLater };
       },
-    }).then((link) => this.#send(link), retryLater);
+    }).then((link) => (isOfCluster(link) ? this.#send(link) : link.close()), retryLater);
   }
 
   #learnMembers(messages: readonly Message[]): void {
-    for (const { id, address } of messages.flatMap((each) => (each.kind === "topology" ? each.members : [])))
+    const lists = messages.filter((each) => each.kind === "topology" || each.kind === "topologyUpdate");
+    for (const { id, address } of lists.flatMap(({ members }) => members))
       if (id !== this.#place.member && !this.#targets.has(address)) this.#targets.set(address, 0);
   }
 }

@@ -1,6 +1,8 @@
 // Full restarts in which the cluster serves before all snapshots have arrived.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
+import type { MemberId } from "../../../src/base/ids.ts";
+import { isInRing } from "../../../src/core/messages/members.ts";
 import { callAll, loadKeys } from "../callers/load.ts";
 import { describeRecorded } from "../checkers/history.ts";
 import { Violation } from "../checkers/violation.ts";
@@ -81,7 +83,49 @@ const warmOutlived: Scenario = {
   },
 };
 
-export const LATE_SNAPSHOT_SCENARIOS: readonly Scenario[] = [warmLate, warmTooLate, warmOutlived];
+const warmSlow: Scenario = {
+  name: "warm-slow",
+  title:
+    "All nodes restart, and some load their snapshots for long: they keep their places while they say so, no write is undone, and all other keys are restored.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const replicas = chance.pick([1, 2, 3, 3, 3])!;
+    const recover = chance.pick(["replaced", "replaced", "always"] as const)!;
+    const node = { replicas, recover, membership: { deadGraceMs: 8_000 } };
+    const world = filled(make({ isFull: false, snapshotEveryMs: 5_000, node }));
+    shutDown(world, NODES);
+    const early = [...chance.shuffled(NODES)];
+    const slow = early.splice(0, chance.pick([1, 1, 2, 3])!);
+    const silent = early.splice(0, chance.pick([0, 0, 1])!);
+    const seeds = early.map((id) => `${id}:7400`);
+    for (const id of early) world.startNode(id, { isFounder: false, seeds });
+    let isLoading = true;
+    const notify = (): void => {
+      if (!isLoading) return;
+      for (const member of slow)
+        for (const id of early)
+          world.node(id).ask({ kind: "keepPlace", id: 1, member: member as MemberId }, () => {});
+      world.queue.after(1_000, notify);
+    };
+    notify();
+
+    world.run(chance.pick([20_000, 36_000, 90_000])!);
+    const hasQuorums = replicas === 3 && slow.length === 1;
+    const changed = hasQuorums ? changeKeys(world, chance) : new Map();
+    for (const id of early) {
+      const ring = world.node(id).status!.members.filter(({ ringState }) => isInRing(ringState));
+      if (ring.length !== NODES.length - silent.length || ring.some((each) => silent.includes(each.id)))
+        throw new Violation("liveness", `${slow} were to keep their places:\n${world.describe()}`);
+    }
+    isLoading = false;
+    if (chance.chance(0.3)) world.awaitSettled("the nodes to go on without those that fell silent", 60_000);
+    else start(world, slow.splice(0), early, chance);
+    start(world, [...slow, ...silent], early, chance);
+    checkKeys(world, changed, { isComplete: true });
+  },
+};
+
+export const LATE_SNAPSHOT_SCENARIOS: readonly Scenario[] = [warmLate, warmTooLate, warmOutlived, warmSlow];
 
 function filled(world: World): World {
   world.bootCluster(NODES.length);

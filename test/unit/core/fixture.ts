@@ -126,6 +126,7 @@ export function makeFixture(
     newcomers: () => change.newcomers,
     isMember: (member) => !gone.has(member),
     isCondemned: () => false,
+    isLoadingLate: () => false,
     hasLeft: (member) => left.has(member),
     lacking: () => change.lacking,
     allSupport: (capability) => (capability === PURGES ? change.hasPurgeLogs : change.hasPaxos),

@@ -194,6 +194,7 @@ describe("ClusterMap", async () => {
     can: () => true,
     isMember: () => true,
     isCondemned: () => false,
+    isLoadingLate: () => false,
     hasLeft: () => false,
     isSettled: true,
     newcomers: () => [],

@@ -62,6 +62,7 @@ export class ScriptedCore implements NodeMachine {
     newcomers: () => [],
     isMember: () => true,
     isCondemned: () => false,
+    isLoadingLate: () => false,
     hasLeft: () => false,
     lacking: () => [],
     allSupport: () => true,

@@ -1,12 +1,14 @@
-// A node whose disk is so slow that saving and loading each take longer than the grace period.
+// A node whose disk is so slow that saving and loading each take longer than the others wait for it.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Membership } from "../../../../src/core/membership/membership.ts";
 import { DataFolder } from "../../../../src/disk/data-folder.ts";
 import { SnapshotReader } from "../../../../src/disk/snapshot-reader.ts";
+import type { EmbeddedNode } from "../../../../src/index.ts";
 import { waitFor } from "../../../../src/local/wait.ts";
 import { start, startThree, stopNodes } from "../../../support/redis-nodes.ts";
 
@@ -44,4 +46,39 @@ test("a node keeps its place while it saves and loads, and is removed once it st
   await second.stop();
 
   await waitFor(() => evicted.includes("slow"), { what: "the removal" });
+});
+
+test("a node keeps its place while it loads, and the others serve, if all nodes have restarted", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "ringhold-slow-"));
+  onTestFinished(() => stopNodes().finally(() => rmSync(folder, { recursive: true, force: true })));
+  const evicted: string[] = [];
+  const startAs = (name: string, seed?: EmbeddedNode, listen = "127.0.0.1:0") =>
+    start({
+      ...{ name, listen, data: join(folder, name), join: seed && new URL(seed.url).host },
+      onEvent: (event) => void (event.type === "evicting" && evicted.push(event.member)),
+    });
+  const first = await startAs("n1");
+  const before = [first, await startAs("n2", first), await startAs("slow", first)];
+  await waitFor(() => before.every((node) => node.status().isSafe), { what: "a safe cluster" });
+  await stopNodes();
+  const listen = new URL(first.url).host;
+  const { load } = SnapshotReader.prototype;
+  const keepPlace = vi.spyOn(Membership.prototype, "keepPlace");
+  const early: Promise<EmbeddedNode>[] = [];
+  vi.spyOn(SnapshotReader.prototype, "load").mockImplementationOnce(async function (
+    this: SnapshotReader,
+    store,
+  ) {
+    early.push(startAs("n1", undefined, listen));
+    // The address of n2 is new, so the loading node can learn it only from a later update.
+    await waitFor(() => keepPlace.mock.calls.length > 0, { what: "a notice" });
+    early.push(startAs("n2", first));
+    for (const node of await Promise.all(early)) expect(node.status().isReady).toBe(true);
+    return load.call(this, store);
+  });
+
+  const after = [await startAs("slow", first), ...(await Promise.all(early))];
+
+  await waitFor(() => after.every((node) => node.status().isSafe), { what: "a safe cluster" });
+  expect(evicted).toEqual([]);
 });
