@@ -9,7 +9,7 @@ import { World, type WorldOptions } from "./world/world.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5"];
 
-/** Restarts the first `count` nodes, of which n1 becomes the founder. The rest load while they are not running. */
+/** Restarts the first `count` nodes, with n1 as the founder. The rest are loading until they run. */
 async function restartFirst(count: number, node: WorldOptions["node"] = {}) {
   const world = new World({
     ...UNDISTURBED,

@@ -5,7 +5,7 @@
 //
 // 1. all seeds answered, and so did all nodes that dialled this one (see below for silent seeds),
 // 2. none of them knows a cluster,
-// 3. it ranks first: nodes that can restore a snapshot come first, then the lowest name (nodes of earlier builds
+// 3. it ranks first: nodes that hold a snapshot come first, then the lowest name (nodes of earlier builds
 //    are not ranked: they wait for a cluster forever),
 // 4. the previous round, which ended before this one began, met exactly the same processes,
 // 5. and no node that ranks before it or knows a cluster dialled it meanwhile. Otherwise it starts again.

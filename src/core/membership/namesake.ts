@@ -42,7 +42,7 @@ export function hasEnded({ liveness, ringState }: MemberRecord): boolean {
 
 /**
  * Whether a discovery round shows that the namesake or its cluster has ended: its port refuses connections,
- * or as many nodes as half of the ring have no cluster. They cannot found one until this node forgets its own.
+ * or as many nodes as half of the ring have no cluster. Those wait for this node to forget its own.
  */
 export function showsEnd(sights: readonly DiscoveryResult[], namesake: NodeBoot, ringSize: number): boolean {
   const listed = sights.find(({ at }) => at === namesake.address)?.listed;

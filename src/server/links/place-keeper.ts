@@ -19,7 +19,7 @@ const DIAL_MS = 2_000;
 export interface KeptPlace {
   readonly member: MemberId;
   readonly clusterName: string;
-  /** The cluster that wrote the snapshot. If that has restarted since, only the family of its ID is the same. */
+  /** The cluster that wrote the snapshot. After a restart, its ID has only the same family. */
   readonly genesisId: string;
   /** Where to begin. A node that answers names the other members. */
   readonly addresses: readonly string[];
