@@ -209,6 +209,11 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#parts.time.at(realNow).wallMs;
   }
 
+  /** Whether {@link wallMs} has been checked against the other nodes' clocks, as far as there are any. */
+  isTimeKnown(realNow: Now): boolean {
+    return this.#parts.clockSkew.isTimeKnown(this.#parts.time.at(realNow));
+  }
+
   step(input: Input, realNow: Now): readonly Effect[] {
     const parts = this.#parts;
     const now = this.#timeAt(realNow);

@@ -69,6 +69,8 @@ export interface Services {
   /** Minimum number of replicas that hold every acknowledged write. */
   guaranteedReplicas(): number;
   wallMs(): number;
+  /** Whether the node lacks a ring, or has yet to check its clock, by which commands compute expiry times. */
+  isLoading(): boolean;
   sessions(): Iterable<Session>;
   session(id: number): Session | undefined;
   onBug(error: unknown): void;

@@ -78,6 +78,8 @@ const KEEP_ALIVE_MS = 60_000;
 /** The time for other nodes to take a stopping node off their maps, and then for its clients to do so. */
 const WITHDRAWAL_MS = 150;
 const REDIRECTING_MS = 1_000;
+/** How often a node with its first ring asks whether the time is known. That usually takes one heartbeat. */
+const TIME_POLL_MS = 5;
 
 export interface RedisServerOptions {
   readonly credentials: Credentials;
@@ -104,6 +106,7 @@ export interface RedisServerPorts
   nowMs(): number;
   /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
   wallMs(): number;
+  isTimeKnown(): boolean;
   /** Calls {@link RedisServerHandle.stalled} now, if the node has just stalled. */
   detectStall(): void;
   /** Whether half of the ring has answered this node in the last seconds. */
@@ -150,7 +153,7 @@ export class RedisServerHandle {
   readonly #map: ClusterMap;
   readonly #connectionPorts: ConnectionPorts;
   readonly #counters = newCounters();
-  /** Ends the wait of the first commands for this node's ring. */
+  /** Ends the wait of the first commands for this node's ring and time. */
   readonly #starting = new AbortController();
   #awake: Connection[] = [];
   #isTurnDue = false;
@@ -158,6 +161,7 @@ export class RedisServerHandle {
   readonly #held = new Set<Connection>();
   #holdUp: RedisHoldUp | undefined;
   #lastId = 0;
+  #clock: "unchecked" | "checking" | "checked" = "unchecked";
   #isWithdrawn = false;
   #isDraining = false;
 
@@ -234,8 +238,8 @@ export class RedisServerHandle {
       },
     };
     // Clients reconnect before a restarted node has a ring, and LOADING would fail all their queued commands.
-    if (view.ring === undefined)
-      this.#connectionPorts.stalls.awaitStart(sleep(timeoutMs, this.#starting.signal));
+    void this.#awaitTime();
+    if (this.#isLoading()) this.#connectionPorts.stalls.awaitStart(sleep(timeoutMs, this.#starting.signal));
     const isTls = ports.secureContext() !== undefined;
     server.on(isTls ? "secureConnection" : "connection", (socket: Socket) => this.#accept(socket));
     options.gate.attach(server, !isTls && !options.credentials.isSecured);
@@ -290,7 +294,7 @@ export class RedisServerHandle {
   /** Handles a change of the cluster's members or of the assignment of hash slots to them. */
   clusterChanged(): void {
     const { view } = this.#ports;
-    if (view.ring !== undefined) this.#starting.abort();
+    void this.#awaitTime();
     this.#tracker.watch.check();
     this.#connectionPorts.redirects?.review();
     // Announce this server's address again, in case an earlier announcement was lost. It costs a few bytes.
@@ -358,9 +362,27 @@ export class RedisServerHandle {
     this.#tracker.close();
   }
 
+  #isLoading(): boolean {
+    return this.#clock !== "checked" || this.#ports.view.ring === undefined;
+  }
+
+  /** Ends the start once the node has checked its clock. Does nothing without a ring, or a second time. */
+  async #awaitTime(): Promise<void> {
+    const ports = this.#ports;
+    if (ports.view.ring === undefined || this.#clock !== "unchecked") return;
+    this.#clock = "checking";
+    while (ports.view.ring === undefined || !ports.isTimeKnown()) {
+      await sleep(TIME_POLL_MS);
+      if (this.#isDraining) return;
+    }
+    this.#clock = "checked";
+    this.#starting.abort();
+    for (const member of this.#others()) this.#announceTo(member);
+  }
+
   #announceTo(member: MemberId): void {
-    // A node without a ring would answer the clients that are redirected to it with LOADING.
-    const isLoading = this.#options.hasRedirects && this.#ports.view.ring === undefined;
+    // A loading node would answer the clients that are redirected to it with LOADING.
+    const isLoading = this.#options.hasRedirects && this.#isLoading();
     const address = this.#isWithdrawn || isLoading ? "" : this.address;
     this.#ports.tell(member, { kind: "redisAddress", address });
   }
@@ -503,6 +525,7 @@ export class RedisServerHandle {
       onAuthenticated: ({ address }) => gate.markAuthenticated(address),
       onDenied: (session, reason) => onDenied(session.access?.user ?? "", session.address, reason),
       port: this.#address.port,
+      isLoading: () => this.#isLoading(),
       guaranteedReplicas: () => this.#guaranteedReplicas(),
       runId: randomBytes(20).toString("hex"),
       ...{ isCluster, valueBytesMax, memoryBytes, connectionsMax, wallMs, status },

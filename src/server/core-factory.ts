@@ -43,6 +43,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   standing?: NodeCore["standing"];
   wouldJoin?(genesisId: string, now: Now): boolean;
   withholdLocks?(lostMs: number): void;
+  isTimeKnown?(now: Now): boolean;
   hasQuorum?(now: Now): boolean;
   isServing?(now: Now): boolean;
 }

@@ -58,6 +58,7 @@ export function newRedisServer(
     secureContext: () => credentials.tls && secureContext(credentials.tls),
     nowMs: () => readNow().monoMs,
     wallMs: () => core.wallMs(readNow()),
+    isTimeKnown: () => core.isTimeKnown?.(readNow()) ?? true,
     detectStall: () => void driver.look(),
     hasQuorum: () => core.hasQuorum?.(readNow()) ?? true,
     view: core.view,

@@ -53,7 +53,7 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
       ["number_of_cached_scripts", services.scriptCache.size],
     ],
     persistence: [
-      ["loading", services.keyspace.view.ring === undefined ? 1 : 0],
+      ["loading", services.isLoading() ? 1 : 0],
       ["rdb_bgsave_in_progress", 0],
       ["aof_enabled", 0],
     ],

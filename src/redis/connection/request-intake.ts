@@ -167,7 +167,7 @@ export class RequestIntake {
         `ERR Can't execute '${spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
       );
     }
-    if (this.#ports.services.keyspace.view.ring === undefined && needsRing(spec)) return LOADING;
+    if (this.#ports.services.isLoading() && needsRing(spec)) return LOADING;
     return this.#ports.redirects?.replyTo(spec, request);
   }
 

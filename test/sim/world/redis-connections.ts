@@ -128,6 +128,7 @@ export class SimulatedConnections {
       ...{ keyspace: this.keyspace, edits: new EditQueue(), counters: newCounters(), store: nothing },
       ...{ scripts: { run }, scriptCache: new ScriptCache(nothing), statistics: new CommandStatistics() },
       ...{ valueBytesMax: BYTES_MAX, wallMs: () => WALL_MS, onBug: console.error },
+      isLoading: () => false,
       pubSub: { forget: nothing },
       databases: { check: nothing },
     };
