@@ -1,13 +1,14 @@
 // Presents the cluster to Redis clients as a Redis Cluster slot map. Each node appears as the master of the
 // hash slots that it owns. If a node's Redis address is unknown, its slots are listed under their next
 // replica, or else under this node, which forwards the requests. The map therefore always covers all slots.
-// It is recomputed whenever slot ownership changes.
+// It is recomputed whenever slot ownership changes, and its replies are encoded once.
 
 import { createHash } from "node:crypto";
 import { type Address, parseAddress } from "../base/connection/address.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import type { Ring } from "../core/ring/ring.ts";
+import { type Protocol, RawReply, type Reply, ReplyWriter } from "./protocol/reply.ts";
 
 /** A member as Redis clients see it. */
 export interface MapNode {
@@ -27,6 +28,8 @@ export class ClusterMap {
   #made:
     | { readonly ring: Ring | undefined; readonly key: string; readonly nodes: readonly MapNode[] }
     | undefined;
+  /** The replies that describe the current map, by command and protocol. */
+  readonly #replies = new Map<string, RawReply>();
   #addressesVersion = 0;
   #isWithdrawn = false;
   /** Number of maps computed so far. CLUSTER INFO shows it as the epoch. */
@@ -70,9 +73,34 @@ export class ClusterMap {
     const key = `${this.#addressesVersion}:${shown.join()}`;
     if (this.#made === undefined || this.#made.ring !== ring || this.#made.key !== key) {
       this.#epoch++;
+      this.#replies.clear();
       this.#made = { ring, key, nodes: this.#make(ring, new Set(shown)) };
     }
     return this.#made.nodes;
+  }
+
+  /**
+   * The members with a Redis server that {@link nodes} omits, if they outnumber those that it has. This node
+   * may then be the one that is cut off, and some clients forget every address that a map does not name.
+   */
+  missingMajority(): readonly MapNode[] {
+    const { ring, self } = this.#view;
+    const missing = (ring?.members ?? []).filter(
+      ({ id }) => id !== self && this.#addresses.has(id) && !this.#isShown(id),
+    );
+    return missing.length > this.nodes().length ? missing.map(({ id }) => this.#nodeOf(id, [])) : [];
+  }
+
+  /** Returns the command's reply for the current map. Encoding its thousands of ranges takes 15 ms. */
+  reply(command: string, protocol: Protocol, describe: () => Reply): RawReply {
+    this.nodes();
+    const key = `${command} ${protocol}`;
+    if (!this.#replies.has(key)) {
+      const writer = new ReplyWriter();
+      writer.write(describe(), protocol);
+      this.#replies.set(key, new RawReply(writer.take()));
+    }
+    return this.#replies.get(key)!; // set above or before
   }
 
   /** The hash slots for which the Redis Cluster map lists this node as the master, in ascending order. */
@@ -106,10 +134,12 @@ export class ClusterMap {
       if (own === undefined) ranges.set(member, [last.range]);
       else own.push(last.range);
     }
-    return [...ranges].map(([member, slots]) => {
-      const { host, port } = member === self ? this.#self : this.#addresses.get(member)!;
-      return { member, nodeId: nodeIdOf(member), host, port, ranges: slots };
-    });
+    return [...ranges].map(([member, slots]) => this.#nodeOf(member, slots));
+  }
+
+  #nodeOf(member: MemberId, ranges: MapNode["ranges"]): MapNode {
+    const { host, port } = member === this.#view.self ? this.#self : this.#addresses.get(member)!;
+    return { member, nodeId: nodeIdOf(member), host, port, ranges };
   }
 }
 

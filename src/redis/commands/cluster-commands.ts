@@ -21,6 +21,13 @@ function inCluster(handler: Handler): Handler {
   };
 }
 
+/** The handler of a command whose reply depends only on the map. */
+function ofMap(describe: (context: Context) => Reply): Handler {
+  return inCluster(({ spec }, context) =>
+    context.services.map.reply(spec.name, context.session.protocol, () => describe(context)),
+  );
+}
+
 const keysInSlot: Handler = async (call, { services }) => {
   const slot = slotArgument(call);
   const count = Number(parseInt64(call.word(3)) ?? -1n);
@@ -34,14 +41,21 @@ function slotArgument(call: Call): number {
   return Number(slot);
 }
 
-function slots(members: readonly MapNode[]): Reply {
-  const all = members.flatMap((node) => node.ranges.map(([first, last]) => ({ first, last, node })));
+/** Names a missing majority as replicas of slot 0 alone, because some clients read from replicas. */
+function slots({ services: { map } }: Context): Reply {
+  const all = map.nodes().flatMap((node) => node.ranges.map(([first, last]) => ({ first, last, node })));
   all.sort((a, b) => a.first - b.first);
-  return all.map(({ first, last, node }) => [
-    first,
-    last,
-    [node.host, node.port, node.nodeId, new MapReply([])],
-  ]);
+  const replicas = map.missingMajority().map(endpoint);
+  return all.flatMap(({ first, last, node }): readonly Reply[] => {
+    const master = endpoint(node);
+    if (first > 0 || replicas.length === 0) return [[first, last, master]];
+    const shared: Reply = [0, 0, master, ...replicas];
+    return last === 0 ? [shared] : [shared, [1, last, master]];
+  });
+}
+
+function endpoint({ host, port, nodeId }: MapNode): Reply {
+  return [host, port, nodeId, new MapReply([])];
 }
 
 function shard(node: MapNode): Reply {
@@ -84,9 +98,9 @@ function info({ services: { map, keyspace } }: Context): string {
 export const CLUSTER_COMMANDS: Readonly<Record<string, Handler>> = {
   // Depends only on the key, so it also works in standalone mode.
   "cluster|keyslot": (call) => slotOfKey(keyOfClient(call.args[2]!, 0)),
-  "cluster|slots": inCluster((_call, { services }) => slots(services.map.nodes())),
-  "cluster|shards": inCluster((_call, { services }) => services.map.nodes().map(shard)),
-  "cluster|nodes": inCluster((_call, context) => new VerbatimReply(nodes(context))),
+  "cluster|slots": ofMap(slots),
+  "cluster|shards": ofMap(({ services }) => services.map.nodes().map(shard)),
+  "cluster|nodes": ofMap((context) => new VerbatimReply(nodes(context))),
   "cluster|info": inCluster((_call, context) => new VerbatimReply(info(context))),
   "cluster|myid": inCluster((_call, { services }) => nodeIdOf(services.keyspace.view.self)),
   "cluster|countkeysinslot": inCluster((call, { services }) =>

@@ -196,8 +196,8 @@ export class RequestIntake {
   }
 }
 
-function needsRing({ flags, container }: CommandSpec): boolean {
-  return !flags.includes("loading") && !FOR_LOADING.has(container);
+function needsRing({ name, flags, container }: CommandSpec): boolean {
+  return SLOT_MAPS.has(name) || (!flags.includes("loading") && !FOR_LOADING.has(container));
 }
 
 /** A dummy command specification, for requests that are rejected or queued by MULTI instead of being run. */
@@ -216,5 +216,7 @@ const OUTSIDE_QUEUE = new Set(["exec", "discard", "multi", "watch", "reset", "qu
 const SUBSCRIBING = ["subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe"];
 const NOT_IN_QUEUE = new Set([...SUBSCRIBING, "hello", "auth"]);
 const FOR_SUBSCRIBERS = new Set([...SUBSCRIBING, "ping", "quit", "reset"]);
+/** Without a ring the map is empty, and a client that has taken such a map never asks again. */
+const SLOT_MAPS = new Set(["cluster|slots", "cluster|shards", "cluster|nodes"]);
 /** Commands that work before the node has joined the ring, in addition to those flagged `loading`. */
 const FOR_LOADING = new Set(["ping", "readonly", "readwrite", "asking", "cluster", "config", "client"]);

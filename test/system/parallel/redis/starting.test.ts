@@ -46,6 +46,23 @@ test("SET PX gets the right TTL when its node has a ring before it has corrected
   expect(Number((await redis.ask("pttl k")).slice(1))).toBeCloseTo(600_000, -5);
 });
 
+test.each(["slots", "shards", "nodes"])(
+  "CLUSTER %s gives no map before its node has a cluster",
+  async (name) => {
+    const { redis, startSeed } = await dialWaitingNode({
+      redisCluster: true,
+      replication: { requestMsMax: 500 },
+    });
+
+    expect(await redis.ask(`cluster ${name}`)).toMatch(/^-LOADING/);
+
+    await startSeed();
+    await vi.waitFor(async () => expect(await redis.ask(`cluster ${name}`)).toContain("16383"), {
+      timeout: 60_000,
+    });
+  },
+);
+
 test("GET fails with LOADING if its node has no cluster after two seconds", async () => {
   const { redis, startSeed } = await dialWaitingNode({});
 
