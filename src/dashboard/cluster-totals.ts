@@ -2,7 +2,10 @@
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import { countOf } from "../base/text/text-table.ts";
-import type { ClusterReport, PrefixShare } from "./node-and-cluster-reports.ts";
+import type { ClusterReport, NodeReport, PrefixShare } from "./node-and-cluster-reports.ts";
+
+/** A key with less of the cluster's reads is hot only on a node that is nearly idle. */
+const HOT_SHARE_MIN = 0.001;
 
 /**
  * Estimates the number of distinct keys in the cluster: the entries stored on the responding nodes, divided
@@ -66,4 +69,21 @@ export function replicationOf(
       slotsComplete === 0 ? "of every key" : "or more of every key",
     ],
   };
+}
+
+/** Returns the hot keys with their shares of all reads. Without any reads, the nodes count equally. */
+export function estimateHotKeys(
+  nodes: readonly Pick<NodeReport, "samples" | "busiest">[],
+): (readonly [key: string, share: number])[] {
+  const all = nodes.reduce((sum, node) => sum + readsOf(node), 0);
+  const shares = new Map<string, number>();
+  for (const node of nodes) {
+    const weight = all === 0 ? 1 / nodes.length : readsOf(node) / all;
+    for (const [key, share] of node.busiest) shares.set(key, (shares.get(key) ?? 0) + share * weight);
+  }
+  return [...shares].filter(([, share]) => share >= HOT_SHARE_MIN);
+}
+
+export function readsOf({ samples }: Pick<NodeReport, "samples">): number {
+  return samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0);
 }

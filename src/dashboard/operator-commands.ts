@@ -1,5 +1,6 @@
 // Builds the operator commands that the dashboard shows for a cluster change. It runs none of them. Pure.
 
+import { shellWord } from "../base/text/shell-word.ts";
 import type { MemberStatus } from "../core/status.ts";
 
 export type Change = "add" | "remove" | "weight" | "zone";
@@ -25,7 +26,7 @@ export function stepsFor(input: ChangeInput): readonly Step[] {
   const join = members.slice(0, 3).map(({ address }) => address);
   const server = `--server ${join.join(",")}`;
   const login = isSecured ? " --secret-file FILE" : "";
-  const name = quoted(member || "NAME");
+  const name = shellWord(member || "NAME");
   switch (change) {
     case "add":
       return [
@@ -48,16 +49,11 @@ export function stepsFor(input: ChangeInput): readonly Step[] {
       ];
     }
     default: {
-      const place = `ringhold member set ${name} --${change} ${quoted(value || change.toUpperCase())}`;
+      const place = `ringhold member set ${name} --${change} ${shellWord(value || change.toUpperCase())}`;
       return [
         { what: "See what would move", command: `${place} --dry-run ${server}${login}` },
         { what: "Apply the change", command: `${place} ${server}${login}` },
       ];
     }
   }
-}
-
-/** Quotes a word for a POSIX shell. */
-function quoted(word: string): string {
-  return /^[\w.:-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -15,6 +15,7 @@ import { REDIS_CLIENT_HANDLE } from "../redis/keyspace/internal-client-id.ts";
 import type { RedisServerHandle } from "../redis/redis-server.ts";
 import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
 import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";
+import { lineOfDropped } from "./dashboard/event-log.ts";
 import type { PageSources } from "./dashboard/routes.ts";
 import { InProcessReads } from "./in-process-reads.ts";
 import { ClientLinks } from "./links/client-links.ts";
@@ -379,7 +380,7 @@ export class NodeComponents {
       standing: () => this.#core.standing?.(readNow()),
       barrier: this.#barrier,
       accept: (link) => (link.path === "client" ? this.#clients.accept(link) : this.#peers.accept(link)),
-      onRefused: (code) => this.#dashboard.own.say(`refuses connections (${code})`, "bad"),
+      onRefused: (code) => this.#dashboard.own.say(...lineOfDropped(code)),
     });
   }
 

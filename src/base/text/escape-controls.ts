@@ -5,13 +5,15 @@ import { codeUnitAt } from "./code-units.ts";
 
 /** Control characters, Unicode's line separators, and the overrides of the text's direction. */
 const CONTROLS = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
+/** These change the order of their neighbours unseen. In running text from right to left, they are normal. */
+const DIRECTION_MARKS = /[\u061c\u200e\u200f]/g;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences are what is looked for
 const COLOUR = /(\x1b\[\d+m)/;
 const LAYOUT = /^(?:\t|\n|\r\n)/;
 
-/** Escapes control characters in the form `\u001b`. A line of JSON keeps its meaning when escaped. */
+/** Escapes control characters and direction marks, as `\u001b`. A line of JSON keeps its meaning. */
 export function escapeControls(text: string): string {
-  return text.replaceAll(CONTROLS, escapeOf);
+  return text.replaceAll(CONTROLS, escapeOf).replaceAll(DIRECTION_MARKS, escapeOf);
 }
 
 /** Escapes control characters, except tabs and line breaks. */

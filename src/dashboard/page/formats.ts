@@ -29,3 +29,9 @@ export const formats = {
   },
   clock: (atMs: number): string => new Date(atMs).toLocaleTimeString("en-GB"),
 };
+
+/** Says why a request with this time limit failed. A browser's own words are "signal timed out". */
+export function failureOf(error: unknown, limitMs: number): string {
+  if (!(error instanceof Error)) return String(error);
+  return error.name === "TimeoutError" ? `No answer within ${formats.duration(limitMs)}` : error.message;
+}

@@ -1,10 +1,11 @@
 // The dashboard's keys panel: key total, lookup and search, hot keys, largest keys and usage by prefix.
 
+import { escapeControls, escapeWithinLines } from "../../base/text/escape-controls.ts";
 import { countOf } from "../../base/text/text-table.ts";
-import { estimateKeys, estimatePrefixes } from "../cluster-totals.ts";
-import type { ClusterReport, KeyReport, NodeReport, SearchReport } from "../node-and-cluster-reports.ts";
+import { estimateHotKeys, estimateKeys, estimatePrefixes, readsOf } from "../cluster-totals.ts";
+import type { ClusterReport, KeyReport, SearchReport } from "../node-and-cluster-reports.ts";
 import { byId, fill, make, setText } from "./dom.ts";
-import { formats } from "./formats.ts";
+import { failureOf, formats } from "./formats.ts";
 import { textOfValue } from "./value-preview.ts";
 
 const SHOWN = 8;
@@ -37,7 +38,7 @@ async function load<T>(target: Element, url: string, render: (report: T) => read
     if (!answer.ok) throw new Error(await answer.text());
     placeholder.replaceWith(...render((await answer.json()) as T));
   } catch (error) {
-    setText(placeholder, (error as Error).message);
+    setText(placeholder, failureOf(error, ANSWER_MS_MAX));
   }
 }
 
@@ -45,7 +46,7 @@ function matchesOf({ keys, hasMore, problem }: SearchReport): readonly Node[] {
   const count = countOf(keys.length, "key");
   const summary = hasMore ? `${count} shown, and more match: use a longer prefix.` : `${count} found.`;
   const buttons = keys.map((key) => {
-    const button = make("button", { type: "button", title: key }, make("code", {}, key));
+    const button = make("button", { type: "button" }, codeOf(key));
     button.addEventListener("click", () => lookUp(key));
     return make("li", {}, button);
   });
@@ -70,9 +71,11 @@ function factsOf(report: KeyReport): readonly Node[] {
     if (tags.length > 0) facts.push(["tags", tags.join(", ")]);
     facts.push(["size", `${formats.bytes(bytes)}, ${format}`]);
   }
-  const rows = facts.flatMap(([name, text]) => [make("dt", {}, name), make("dd", {}, text)]);
+  const rows = facts.flatMap(([name, text]) => [make("dt", {}, name), make("dd", {}, escapeControls(text))]);
   const list = make("dl", {}, ...rows);
-  return outcome === "found" ? [list, make("pre", { tabindex: "0" }, textOfValue(report))] : [list];
+  return outcome === "found"
+    ? [list, make("pre", { tabindex: "0" }, escapeWithinLines(textOfValue(report)))]
+    : [list];
 }
 
 /** Renders the key total, and the lists of hot keys, largest keys and usage by prefix. */
@@ -80,14 +83,9 @@ export function showCensus({ members, nodes }: ClusterReport): void {
   const total = estimateKeys({ members, nodes });
   const text = `About ${countOf(formats.count(total ?? 0), "key")}, estimated from the nodes that answer`;
   setText(byId("key-total"), total === undefined ? "" : text);
-  const reads = nodes.map(({ samples }) => samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0));
-  const all = reads.reduce((sum, count) => sum + count, 0);
-  // Weight each node's list of hot keys by the node's share of all reads. With no reads, weights are equal.
-  const weights = reads.map((count) => (all === 0 ? 1 / Math.max(1, nodes.length) : count / all));
-  if (all > 0 || lastBusiest.length === 0 || nodes.every(({ busiest }) => busiest.length === 0))
-    lastBusiest = summed(nodes, ({ busiest }, index) =>
-      busiest.map(([key, share]) => [key, share * weights[index]!]),
-    );
+  const hasReads = nodes.some((node) => readsOf(node) > 0);
+  if (hasReads || lastBusiest.length === 0 || nodes.every(({ busiest }) => busiest.length === 0))
+    lastBusiest = highest(estimateHotKeys(nodes));
   list("busiest", lastBusiest, formats.share);
   const largest = new Map(nodes.flatMap((node) => node.largest));
   list("largest", highest([...largest]), formats.bytes);
@@ -112,19 +110,13 @@ function list(id: string, pairs: Ranking, word: (value: number) => string): void
 
 function items(lines: readonly (readonly [name: string, text: string])[]): readonly Node[] {
   if (lines.length === 0) return [make("li", {}, "none yet")];
-  return lines.map(([name, text]) =>
-    make("li", {}, make("code", { title: name }, name), make("span", {}, text)),
-  );
+  return lines.map(([name, text]) => make("li", {}, codeOf(name), make("span", {}, text)));
 }
 
-function summed(
-  nodes: readonly NodeReport[],
-  pairsOf: (node: NodeReport, index: number) => Ranking,
-): Ranking {
-  const sums = new Map<string, number>();
-  for (const [index, node] of nodes.entries())
-    for (const [name, value] of pairsOf(node, index)) sums.set(name, (sums.get(name) ?? 0) + value);
-  return highest([...sums]);
+/** Shows a key. Unescaped, a line break or a direction mark could make it look like other keys. */
+function codeOf(key: string): Node {
+  const text = escapeControls(key);
+  return make("code", { title: text }, text);
 }
 
 function highest(pairs: Ranking): Ranking {

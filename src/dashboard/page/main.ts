@@ -2,6 +2,7 @@
 // tab is hidden.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
+import { byName, compareNames } from "../../base/text/name-order.ts";
 import { countOf } from "../../base/text/text-table.ts";
 import { findSlowMembers } from "../../core/liveness/slow-members.ts";
 import { isInRing } from "../../core/messages/members.ts";
@@ -16,7 +17,7 @@ import { timeAxisOf } from "../time-axis.ts";
 import { Charts } from "./charts.ts";
 import { Colours } from "./colours.ts";
 import { byId, fill, make, setOptions, setText } from "./dom.ts";
-import { formats } from "./formats.ts";
+import { failureOf, formats } from "./formats.ts";
 import { showCensus, startLookup } from "./keys-panel.ts";
 import { NodeTable, stateOf } from "./node-table.ts";
 import { RingView } from "./ring-view.ts";
@@ -51,7 +52,7 @@ async function poll(): Promise<void> {
       show(latest);
       pauseMs = latest.nextMs;
     } catch (error) {
-      showNoAnswer(error instanceof Error ? error.message : String(error));
+      showNoAnswer(failureOf(error, ASK_MS_MAX));
     }
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
@@ -70,7 +71,9 @@ function untilVisible(): Promise<void> {
 }
 
 function show(report: ClusterReport): void {
-  const members = report.members.filter(({ ringState }) => isInRing(ringState) || ringState === "joining");
+  const members = byName(report.members).filter(
+    ({ ringState }) => isInRing(ringState) || ringState === "joining",
+  );
   const size = countOf(formats.count(members.length), "node");
   setText(byId("cluster"), `${report.clusterName} · ${size} · as ${report.self} sees it`);
   showVerdict(report);
@@ -158,7 +161,7 @@ function transferItem(node: NodeReport, moves: readonly Move[]): Node {
   const from = moves
     .filter(({ to }) => to === id)
     .map((move) => move.from)
-    .sort();
+    .sort(compareNames);
   const value = slotsReceived === undefined ? {} : { value: String(slotsReceived) };
   const progress = make("progress", { max: String(slotsTotal), ...value });
   const label = `${id}: ${describeProgress([{ ...node, elapsedMs: copyingMs }])}`;

@@ -7,8 +7,6 @@ import type { Colours } from "./colours.ts";
 import { byId, make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
 
-const COLUMNS = 10;
-
 export interface NodeRow {
   readonly member: MemberStatus;
   readonly isSlow: boolean;
@@ -70,7 +68,9 @@ export class NodeTable {
     swatch.style.background = this.#colours.of(id);
     const button = make("button", { type: "button", title: id }, swatch, make("span", {}, id));
     button.addEventListener("click", () => this.#onChoose(id));
-    const cells = Array.from({ length: COLUMNS - 1 }, () => make("td"));
+    // On a narrow screen, each cell shows its column's title.
+    const [, ...titles] = document.querySelectorAll("#nodes-part thead th");
+    const cells = titles.map(({ textContent }) => make("td", { "data-title": textContent ?? "" }));
     const row = make("tr", {}, make("th", { scope: "row" }, button), ...cells);
     this.#rows.set(id, { row, cells });
     return { row, cells };

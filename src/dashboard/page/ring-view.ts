@@ -2,6 +2,7 @@
 // zone are adjacent, under an outer band for the zone. Under-replicated slots get an inner band: amber, or
 // red in an outage. Lines between the arcs show data transfers.
 
+import { compareNames } from "../../base/text/name-order.ts";
 import type { Move } from "../node-and-cluster-reports.ts";
 
 /**
@@ -207,7 +208,7 @@ function centre(pen: CanvasRenderingContext2D, size: number): void {
 
 /** Lays the arcs out clockwise from the top, grouped by zone. */
 function placedArcs(arcs: readonly Arc[]): readonly Placed[] {
-  const order = [...arcs].sort((a, b) => compare(a.zone, b.zone) || compare(a.id, b.id));
+  const order = [...arcs].sort((a, b) => compareNames(a.zone, b.zone) || compareNames(a.id, b.id));
   const whole = order.reduce((sum, { share }) => sum + Math.max(SHARE_MIN, share), 0);
   let at = TOP;
   return order.map((arc) => {
@@ -215,10 +216,6 @@ function placedArcs(arcs: readonly Arc[]): readonly Placed[] {
     at += (TURN * Math.max(SHARE_MIN, arc.share)) / whole;
     return { ...arc, from, to: at };
   });
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 function stroke(pen: CanvasRenderingContext2D, line: Stroke): void {

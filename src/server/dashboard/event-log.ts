@@ -66,6 +66,14 @@ export function lineOf(event: NodeEvent): Line | undefined {
   }
 }
 
+/** The line for a connection that the node did not admit. Only some reasons are a refusal. */
+export function lineOfDropped(reason: string): [what: string, degree: Line["degree"]] {
+  if (reason === "time" || reason === "ERR_TIMEOUT")
+    return ["closed a connection whose handshake timed out", "news"];
+  if (reason === "ERR_UNREACHABLE") return ["lost a connection during its handshake", "news"];
+  return [`refuses connections (${reason})`, "bad"];
+}
+
 function about(member: string, what: string, degree: Line["degree"]): Line {
   return { member, what, degree };
 }

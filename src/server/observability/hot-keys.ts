@@ -6,6 +6,7 @@
 
 import { hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
 import { describeKey } from "../../base/keys/redis-key-encoding.ts";
+import { escapeControls } from "../../base/text/escape-controls.ts";
 import { maskKey } from "./mask-key.ts";
 import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
 
@@ -71,7 +72,8 @@ export class HotKeys {
     writer.metric("ringhold_hot_key_share", "gauge", help);
     const labels = new Set<string>();
     for (const [key, share] of this.top(METRIC_SAMPLES_MIN)) {
-      const label = hasWholeKeys ? key : maskKey(key);
+      // The format has an escape of its own only for the line feed.
+      const label = hasWholeKeys ? key.replaceAll(/[^\n]+/g, escapeControls) : maskKey(key);
       if (!hasGrantedPrefix(grants, key) || labels.has(label)) continue;
       labels.add(label);
       writer.sample("ringhold_hot_key_share", { key: label }, share);

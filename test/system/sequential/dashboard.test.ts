@@ -188,6 +188,31 @@ describe.runIf(hasBrowser)("The page", () => {
     expect(problems).toEqual([]);
   });
 
+  test("shows every figure of a node on a phone, and a key's control characters as text", async () => {
+    await folder.run("start", "--nodes", "1", "--port", "0", "--memory", "16mb", "--detach");
+    const { address } = folder.nodes()[0]!;
+    const [key, shown] = ["a\nb\u202e\u200f", String.raw`a\u000ab\u202e\u200f`];
+    await using cache = await connect(`ringhold://${address}`, { timeout: 30_000 });
+    await cache.set(key, 1, { tags: [key] });
+    const { page, problems } = await open(address, {
+      report: (told) => ({ ...told, nodes: told.nodes.map((node) => ({ ...node, largest: [[key, 1]] })) }),
+    });
+    await page.setViewportSize({ width: 360, height: 740 });
+
+    await page.click("#search");
+    await page.locator("#matches button").click();
+    await page.locator("#found pre").waitFor();
+    await page.locator("#largest code").waitFor();
+
+    expect(await page.locator("#matches code, #largest code").allTextContents()).toEqual([shown, shown]);
+    expect((await text(page, "#found")).split(shown)).toHaveLength(3);
+    for (const cell of await page.locator("#nodes td").all()) {
+      const { x, width } = (await cell.boundingBox())!;
+      expect(x + width).toBeLessThan(360);
+    }
+    expect(problems).toEqual([]);
+  });
+
   test("is for those who have the secret", async () => {
     const secret = "a secret of sixteen or more bytes";
     const file = `${folder.state}.secret`;

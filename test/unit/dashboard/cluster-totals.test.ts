@@ -1,8 +1,14 @@
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import type { MemberStatus } from "../../../src/core/status.ts";
-import { estimateKeys, estimatePrefixes, replicationOf } from "../../../src/dashboard/cluster-totals.ts";
+import {
+  estimateHotKeys,
+  estimateKeys,
+  estimatePrefixes,
+  replicationOf,
+} from "../../../src/dashboard/cluster-totals.ts";
 import { type NodeReport, parseReport } from "../../../src/dashboard/node-and-cluster-reports.ts";
+import { sampleWith } from "./samples.ts";
 
 function fourMembers(replicas: number): MemberStatus[] {
   const slots = { slotsOwned: SLOT_COUNT / 4, slotsReplicated: (replicas * SLOT_COUNT) / 4 };
@@ -68,4 +74,15 @@ test.each([
   expect(estimatePrefixes({ members: fourMembers(replicas), nodes })).toEqual([
     { prefix: "a:", keys, bytes: keys },
   ]);
+});
+
+test("estimateHotKeys weights each node's keys by its reads, and omits those that would show as 0 %", () => {
+  const node = (hits: number, key: string) => ({
+    samples: [sampleWith({ hits })],
+    busiest: [[key, 0.5] as const],
+  });
+
+  const hot = estimateHotKeys([node(9_999, "hot"), node(1, "rare"), node(0, "earlier")]);
+
+  expect(hot).toEqual([["hot", expect.closeTo(0.5, 3)]]);
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../../src/base/ids.ts";
 import { JOURNAL_MAX } from "../../../../src/dashboard/node-and-cluster-reports.ts";
-import { EventLog } from "../../../../src/server/dashboard/event-log.ts";
+import { EventLog, lineOfDropped } from "../../../../src/server/dashboard/event-log.ts";
 
 const member = "n2" as MemberId;
 
@@ -70,4 +70,13 @@ describe("EventLog", () => {
     expect(journal.since(0)).toHaveLength(JOURNAL_MAX);
     expect(journal.since(0)[0]!.atMs).toBe(6);
   });
+});
+
+test.each([
+  ["time", "timed out", "news"],
+  ["ERR_TIMEOUT", "timed out", "news"],
+  ["ERR_UNREACHABLE", "lost a connection", "news"],
+  ["total", "refuses connections", "bad"],
+])("lineOfDropped says for the reason %s: %s", (reason, words, degree) => {
+  expect(lineOfDropped(reason)).toEqual([expect.stringContaining(words), degree]);
 });

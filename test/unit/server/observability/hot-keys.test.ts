@@ -61,6 +61,14 @@ describe("HotKeys", () => {
     expect(samplesOf(keys)).toEqual([]);
   });
 
+  test("write escapes control characters and direction marks in whole keys, and repeats no label", () => {
+    const keys = keysAfter({ "\x1b\r\u202e\u200f": 1_024, "\\u001b\r\u202e\u200f": 1_024 });
+
+    expect(samplesOf(keys, { hasWholeKeys: true })).toEqual([
+      String.raw`{key="\\u001b\\u000d\\u202e\\u200f"} 0.5`,
+    ]);
+  });
+
   test("write escapes quotes and line breaks in whole keys", () => {
     expect(samplesOf(keysAfter({ 'a"b\n': 512 }), { hasWholeKeys: true })).toEqual(['{key="a\\"b\\n"} 1']);
   });
