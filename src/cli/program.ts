@@ -79,9 +79,23 @@ function withoutExit(command: Command, isJson: boolean): void {
   command
     .exitOverride()
     .helpOption("-h, --help", "show help")
-    .configureOutput({ outputError: (text) => printUsageError(text, isJson) });
+    .configureOutput({ outputError: (text) => printUsageError(withSubcommands(text, command), isJson) });
   if (command.commands.length > 0) command.helpCommand("help [command]", "show the help of a command");
   for (const child of command.commands) withoutExit(child, isJson);
+}
+
+/** Suggests the commands one level down that have an unknown name: `cluster start` for `start`. */
+function withSubcommands(message: string, command: Command): string {
+  const [first = "", name] = /^error: unknown command '([\w-]+)'/.exec(message) ?? [];
+  const meant = command.commands
+    .filter((group) =>
+      group
+        .createHelp()
+        .visibleCommands(group)
+        .some((each) => each.name() === name),
+    )
+    .map((group) => `${group.name()} ${name}`);
+  return meant.length === 0 ? message : `${first} (Did you mean ${meant.join(" or ")}?)`;
 }
 
 function printUsageError(text: string, isJson: boolean): void {

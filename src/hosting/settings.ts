@@ -5,11 +5,22 @@ import { CacheError, invalidOption } from "../base/errors.ts";
 import { parseDurationSetting } from "../base/text/units.ts";
 import type { CacheOptions } from "../client/calls/options.ts";
 import type { TlsOptions } from "../io/links/link.ts";
+import { NODE_OPTIONS } from "../server/option-names.ts";
 import type { NodeOptions } from "../server/options.ts";
 import { NO_SECRET, readTextFile, secretLines, secretsInVariable } from "../server/security/secret.ts";
 
 /** Options not allowed in `options.node`. They come from RINGHOLD_* variables or top-level options. */
 const RESERVED = ["join", "bootstrap", "cluster", "secret", "secretFile"] as const;
+
+/** The names that are options of both a client and a node. */
+const COMMON: Record<keyof CacheOptions & keyof NodeOptions, 0> = {
+  cluster: 0,
+  read: 0,
+  secret: 0,
+  tls: 0,
+  write: 0,
+  zone: 0,
+};
 
 /** Node options that an environment variable can set as text: `logLevel` is RINGHOLD_LOG_LEVEL. */
 const TEXT_OPTIONS = [
@@ -72,6 +83,7 @@ export function resolveSettings(options: CreateCacheOptions, environment: NodeJS
   const reserved = RESERVED.find((name) => name in defined(node));
   if (reserved !== undefined)
     throw conflict(`node.${reserved}`, `Option node.${reserved} is not allowed: ${INSTEAD}`);
+  checkNotForNode(defined(given));
   const variable: Variables = (name) => environment[`RINGHOLD_${name}`] || undefined;
   const [url, join] = [variable("URL"), variable("JOIN")];
   const client = {
@@ -101,6 +113,16 @@ export function resolveSettings(options: CreateCacheOptions, environment: NodeJS
 const INSTEAD = "use RINGHOLD_JOIN, RINGHOLD_SECRET_FILE, or the options cluster and secret of createCache";
 const BOTH_SET =
   "RINGHOLD_URL and RINGHOLD_JOIN are both set: keep RINGHOLD_URL for a client, or RINGHOLD_JOIN to embed a node";
+
+/** @throws {CacheError} ERR_INVALID_OPTION for an option of the node among the client's */
+function checkNotForNode(given: CacheOptions): void {
+  const name = Object.keys(NODE_OPTIONS).find((each) => each in given && !(each in COMMON));
+  if (name === undefined) return;
+  const advice = RESERVED.some((each) => each === name)
+    ? INSTEAD
+    : `did you mean node.${name}, as in createCache({ node: { ${name} } })?`;
+  throw conflict(name, `Unknown option ${name}: ${advice}`);
+}
 
 /** Returns a remark for each duration in effect that the environment probably meant as seconds. */
 export function unitRemarks(settings: Settings, environment: NodeJS.ProcessEnv): string[] {

@@ -32,6 +32,7 @@ import type { SegmentStoreOptions } from "../core/store/segment-store.ts";
 import { EVICTION_POLICIES, type EvictionPolicy } from "../core/store/store.ts";
 import { isPem } from "../io/security/pem.ts";
 import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";
+import { NODE_OPTIONS } from "./option-names.ts";
 import { resolveSecret, type Secret } from "./security/secret.ts";
 import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.ts";
 
@@ -247,47 +248,6 @@ export interface ResolvedNodeOptions {
   readonly replication: ReplicationOptions;
 }
 
-/** The names of all options. `satisfies` makes a forgotten name a compile error. */
-const OPTION_NAMES = Object.keys({
-  name: 0,
-  listen: 0,
-  advertise: 0,
-  join: 0,
-  bootstrap: 0,
-  zone: 0,
-  weight: 0,
-  memory: 0,
-  replicas: 0,
-  write: 0,
-  read: 0,
-  cluster: 0,
-  redis: 0,
-  redisCluster: 0,
-  redisRedirects: 0,
-  redisUnordered: 0,
-  eviction: 0,
-  secret: 0,
-  secretFile: 0,
-  usersFile: 0,
-  tls: 0,
-  valueBytesMax: 0,
-  deadGrace: 0,
-  data: 0,
-  snapshotEvery: 0,
-  leaveOnStop: 0,
-  stopTimeout: 0,
-  recover: 0,
-  probation: 0,
-  readyTimeout: 0,
-  connectionsMax: 0,
-  connectionsPerAddressMax: 0,
-  logLevel: 0,
-  logger: 0,
-  onEvent: 0,
-  membership: 0,
-  replication: 0,
-} satisfies Record<keyof NodeOptions, 0>);
-
 /**
  * Applies the defaults and validates the options. Does not change its argument; returns a frozen object.
  *
@@ -299,7 +259,7 @@ export function resolveNodeOptions(
   defaultName: (listen: Address, advertise: Address | undefined) => string,
 ): ResolvedNodeOptions {
   if (typeof input !== "object" || input === null) throw invalidOption("options", "an object", input);
-  checkNames("", input, OPTION_NAMES);
+  checkNames("", input, Object.keys(NODE_OPTIONS satisfies Record<keyof NodeOptions, 0>));
   const text = (name: "name" | "zone" | "cluster", fallback: string): string =>
     checkType(name, input[name] ?? fallback, "string", "a text");
   const listen = address("listen", input.listen ?? `127.0.0.1:${DEFAULT_PORT}`);

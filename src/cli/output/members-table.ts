@@ -3,6 +3,7 @@
 // The members, their states and their shares of the ring come from the first node that answered. Keys, memory
 // and uptime come from each member's own status, if the member answered.
 
+import { byName } from "../../base/text/name-order.ts";
 import {
   formatCount,
   formatPercent,
@@ -59,7 +60,9 @@ export function renderMembers(
     { title: "address" },
     ...(processes === undefined ? [] : [{ title: "pid", align: "right" as const }]),
   ];
-  const members = view.asked.members.filter((member) => !hasLeftRing(member) || processes?.has(member.id));
+  const members = byName(view.asked.members).filter(
+    (member) => !hasLeftRing(member) || processes?.has(member.id),
+  );
   const rows = members.map((member) => memberRow(member, view));
   const known = new Set<string>(members.map((member) => member.id));
   for (const [name, process] of processes ?? []) {

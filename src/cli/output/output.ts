@@ -69,14 +69,23 @@ export function writeValue(value: unknown): void {
 }
 
 /**
- * JSON replacer: bytes become `{ "base64": ... }`, a bigint a string, a Map an object and a Set an array.
+ * JSON replacer: bytes become `{ "base64": ... }`, a bigint a string, a Map an object and a Set an array. An
+ * error becomes an object with its name and message, and a RegExp its source text.
  * Bytes are read from `this[key]`, because `Buffer.toJSON` has already converted `value`.
  */
 function jsonValue(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
   const held = this[key];
   if (held instanceof Uint8Array) return { base64: Buffer.from(held).toString("base64") };
+  if (held instanceof ArrayBuffer) return { base64: Buffer.from(held).toString("base64") };
+  if (held instanceof DataView)
+    return { base64: Buffer.from(held.buffer, held.byteOffset, held.byteLength).toString("base64") };
   if (typeof value === "bigint") return value.toString();
   if (value instanceof Map) return Object.fromEntries(value);
   if (value instanceof Set) return [...value];
+  if (value instanceof RegExp) return String(value);
+  if (value instanceof Error) {
+    const { name, message, cause, errors } = value as Partial<AggregateError>;
+    return Object.assign({ name, message, cause, errors }, value);
+  }
   return value;
 }

@@ -1,5 +1,6 @@
 // Renders the ring, and the plan for a ring change, as text tables. Pure.
 
+import { byName } from "../../base/text/name-order.ts";
 import { type Column, countOf, formatCount, formatPercent, renderTable } from "../../base/text/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/text/units.ts";
 import { type Layout, lostCapacity, lostTolerance } from "../../core/ring/layout.ts";
@@ -12,8 +13,9 @@ type Copies = Pick<RingShare, "slotsReplicated">;
 
 /** Renders a plan: a summary, a row per member, the data to move and the estimated time. */
 export function renderPlan(plan: ChangePlan): string[] {
-  const comes = plan.members.filter(({ before }) => before === undefined).map(({ id }) => id);
-  const goes = plan.members.filter(({ after }) => after === undefined).map(({ id }) => id);
+  const members = byName(plan.members);
+  const comes = members.filter(({ before }) => before === undefined).map(({ id }) => id);
+  const goes = members.filter(({ after }) => after === undefined).map(({ id }) => id);
   const words = [
     ...(comes.length === 0 ? [] : [`${comes.join(", ")} would enter`]),
     ...(goes.length === 0 ? [] : [`${goes.join(", ")} would go`]),
@@ -27,7 +29,7 @@ export function renderPlan(plan: ChangePlan): string[] {
     "",
     ...renderTable(
       columns,
-      plan.members.map((member) => planRow(member, plan)),
+      members.map((member) => planRow(member, plan)),
     ),
     "",
     movesLine(plan),
@@ -72,7 +74,7 @@ function planRow(member: MemberPlan, { members }: ChangePlan): string[] {
     change(({ bytes }) => formatBytes(bytes)),
     slotsGained === 0
       ? ABSENT
-      : `${countOf(formatCount(slotsGained), "slot")}, ${countOf(formatCount(entriesReceived), "key")}, ${formatBytes(bytesReceived)}`,
+      : `${countOf(formatCount(slotsGained), "slot")}, ${countOf(formatCount(entriesReceived), "copy of a key", "copies of keys")}, ${formatBytes(bytesReceived)}`,
   ];
 }
 
@@ -80,7 +82,7 @@ function movesLine(plan: ChangePlan): string {
   const { slotsMoved, slotsMovedIdeal, slotCopies, entriesMoved, bytesMoved } = plan;
   const share = slotCopies === 0 ? 0 : slotsMoved / slotCopies;
   const ideal = slotCopies === 0 ? 0 : slotsMovedIdeal / slotCopies;
-  return `moves  ${formatCount(slotsMoved)} of ${formatCount(slotCopies)} copies of slots (${formatPercent(share)}, ideal ${formatPercent(ideal)}): about ${countOf(formatCount(entriesMoved), "key")}, ${formatBytes(bytesMoved)}`;
+  return `moves  ${formatCount(slotsMoved)} of ${formatCount(slotCopies)} copies of slots (${formatPercent(share)}, ideal ${formatPercent(ideal)}): about ${countOf(formatCount(entriesMoved), "copy of a key", "copies of keys")}, ${formatBytes(bytesMoved)}`;
 }
 
 function timeLine({ seconds, rate, entriesMoved }: ChangePlan): string {
@@ -89,8 +91,8 @@ function timeLine({ seconds, rate, entriesMoved }: ChangePlan): string {
   const source =
     measuredAt === undefined
       ? "default rate: no node of this cluster has copied enough data to measure one"
-      : `${measuredAt} copied ${countOf(formatCount(pace.entries), "key")} in ${formatDuration(pace.ms)}`;
-  return `time   ${seconds < 1 ? "under 1 s" : `about ${formatDuration(seconds * 1000)}`} at ${formatCount(entriesPerSecond)} keys a second for each node that receives (${source})`;
+      : `${measuredAt} copied ${countOf(formatCount(pace.entries), "entry")} in ${formatDuration(pace.ms)}`;
+  return `time   ${seconds < 1 ? "under 1 s" : `about ${formatDuration(seconds * 1000)}`} at ${formatCount(entriesPerSecond)} copies a second for each node that receives (${source})`;
 }
 
 /** One member's row in the output of `ringhold ring`. */
@@ -124,7 +126,7 @@ export function renderRing(ring: RingReport): string[] {
     { title: "zone" },
     ...rightAligned("weight", "slots", "copies", "share", "ideal", "keys", "held"),
   ];
-  const rows = ring.members.map((member) => [
+  const rows = byName(ring.members).map((member) => [
     member.id,
     member.zone === "" ? ABSENT : member.zone,
     String(member.weight),

@@ -128,12 +128,21 @@ describe("renderPlan", () => {
       /^node-4 would enter: ring [0-9a-f]{16} to [0-9a-f]{16}, 3 copies of each key\. Nothing/,
     );
     expect(text).toMatch(
-      /node-4 +- → 4,\d{3} +- → 12,\d{3} +- → 2\d\.\d % +- → .* MiB +12,\d{3} slots, 1,2\d\d,\d{3} keys, /,
+      /node-4 +- → 4,\d{3} +- → 12,\d{3} +- → 2\d\.\d % +- → .* MiB +12,\d{3} slots, 1,2\d\d,\d{3} copies of keys, /,
     );
     expect(text).toMatch(
       /moves {2}12,\d{3} of 49,152 copies of slots \(2\d\.\d %, ideal 25\.0 %\): about 1,2/,
     );
-    expect(text).toMatch(/time {3}about 2 min at 10,000 keys a second .*node-1 copied 20,000 keys in 2\.0 s/);
+    expect(text).toMatch(
+      /time {3}about 2 min at 10,000 copies a second .*node-1 copied 20,000 entries in 2\.0 s/,
+    );
+  });
+
+  test("lists node-9 before node-10", () => {
+    const text = renderPlan(planOf({ add: [member(10), member(9)] })).join("\n");
+
+    expect(text).toMatch(/^node-9, node-10 would enter/);
+    expect(text.match(/(?<=\nnode-)\d+/g)).toEqual(["1", "2", "3", "9", "10"]);
   });
 });
 
