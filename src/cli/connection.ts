@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { DEFAULT_PORT } from "../base/connection/address.ts";
 import type { ClusterUrl } from "../base/connection/cluster-url.ts";
 import { redactFileName } from "../base/text/redact.ts";
+import { shellWord } from "../base/text/shell-word.ts";
 import type { ClientDriver } from "../client/driver/client-driver.ts";
 import type { Cache } from "../index.ts";
 import { readText } from "../io/os/text-file.ts";
@@ -12,6 +13,7 @@ import { isPem, pemText } from "../io/security/pem.ts";
 import type { NodeCommandOptions } from "../local/admin-command.ts";
 import type { NodeHttpOptions } from "../local/node-http.ts";
 import { NO_SECRET, secretLines, secretsInVariable } from "../server/security/secret.ts";
+import { type CacheUse, chooseDefaultServer } from "./default-server.ts";
 import { UsageError } from "./errors.ts";
 import { option, serverAddress, timeout, withOptions } from "./options.ts";
 
@@ -32,14 +34,15 @@ export interface ConnectionOptions {
 
 /**
  * Adds `--server`, `--timeout`, `--cluster`, `--user`, `--secret-file`, `--tls-*` and `--json` to a command.
- * Without a server, the command uses the local cluster or the local cache of the current folder.
+ * Without a server, the command uses the local cluster or the local cache of the current project.
  */
-export function withConnectionOptions(command: Command): Command {
-  return withOptions(command.hook("preAction", findLocalCluster), [
+export function withConnectionOptions(command: Command, use: () => CacheUse = () => "asks"): Command {
+  command.hook("preAction", (self) => chooseDefaultServer(self, use()));
+  return withOptions(command, [
     option("--server <url>", "addresses of some nodes: ringhold://HOST:PORT,HOST:PORT or HOST:PORT", {
       parse: serverAddress,
       fallback: { seeds: [DEFAULT_SERVER], isTls: false },
-      fallbackText: `the local cluster of this folder, or ${DEFAULT_SERVER}`,
+      fallbackText: `the local cluster of this project, or ${DEFAULT_SERVER}`,
       env: "RINGHOLD_URL",
     }),
     option("--timeout <duration>", "timeout for the call", {
@@ -57,31 +60,8 @@ export function withConnectionOptions(command: Command): Command {
   ]);
 }
 
-async function findLocalCluster(command: Command): Promise<void> {
-  if (command.getOptionValueSource("server") !== "default") return;
-  const { localServer } = await import("../local/find-local-cluster.ts");
-  const found = localServer();
-  if (found === undefined) return useLocalCache(command);
-  command.setOptionValueWithSource("server", { seeds: found.seeds, isTls: false }, "config");
-  const { cluster, secretFile, user } = command.opts<ConnectionOptions>();
-  if (cluster === undefined) command.setOptionValueWithSource("cluster", found.clusterName, "config");
-  const isSecretKnown = secretFile !== undefined || user !== undefined || process.env.RINGHOLD_SECRET;
-  if (!isSecretKnown) command.setOptionValueWithSource("secretFile", found.secretFile, "config");
-}
-
-async function useLocalCache(command: Command): Promise<void> {
-  const { findLocalCache } = await import("../hosting/find-local-cache.ts");
-  const { cluster, secretFile, user, timeout } = command.opts<ConnectionOptions>();
-  if (secretFile !== undefined || user !== undefined) return;
-  const found = await findLocalCache(cluster, timeout);
-  if (found === undefined) return;
-  command.setOptionValueWithSource("server", { seeds: [found.address], isTls: false }, "config");
-  command.setOptionValueWithSource("secretFile", found.secretFile, "config");
-}
-
 /** Returns the connection flags that were given on the command line, quoted for a POSIX shell. */
 export function connectionArguments(command: Command): string[] {
-  const quoted = (text: string) => (/^[\w.,:/@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
   const { server, cluster, secretFile, user, tlsCa, tlsCert, tlsKey } = command.opts<ConnectionOptions>();
   const url = `${server.isTls ? "ringholds://" : ""}${server.seeds.join(",")}`;
   const values: Readonly<Record<string, string | undefined>> = {
@@ -96,7 +76,7 @@ export function connectionArguments(command: Command): string[] {
   return command.options.flatMap((each) => {
     const value = values[each.attributeName()];
     const isGiven = value !== undefined && command.getOptionValueSource(each.attributeName()) === "cli";
-    return isGiven ? [`--${each.name()}`, quoted(value)] : [];
+    return isGiven ? [`--${each.name()}`, shellWord(value)] : [];
   });
 }
 

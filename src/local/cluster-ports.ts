@@ -3,6 +3,7 @@
 
 import { PORT_MAX } from "../base/connection/address.ts";
 import { findFreePorts, isPortFree } from "./free-port.ts";
+import { describePortOwner } from "./port-owner.ts";
 import { type ClusterState, LocalClusterError, type NodeEntry } from "./state-directory.ts";
 
 /** Returns `count` consecutive ports, or none if `basePort` is 0 or `undefined`. */
@@ -30,8 +31,9 @@ export async function choosePorts(
   const ports = portsFrom(basePort, count);
   for (const port of ports) {
     if (await isPortFree(port)) continue;
+    const owner = await describePortOwner(port, { mayAsk: flag === "--port" });
     throw new LocalClusterError(
-      `Port ${port} is in use by another program: choose others with ${flag}, or any free ones with ${flag} 0`,
+      `Port ${port} is in use by ${owner}: choose others with ${flag}, or any free ones with ${flag} 0`,
     );
   }
   return ports;

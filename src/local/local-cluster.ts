@@ -16,6 +16,7 @@ import { ClusterRecord, type LocalNode } from "./cluster-record.ts";
 import { isPortFree } from "./free-port.ts";
 import { NodeControl } from "./node-control.ts";
 import type { NodeHttpOptions } from "./node-http.ts";
+import { describePortOwner } from "./port-owner.ts";
 import {
   advertisedAddressOf,
   LocalClusterError,
@@ -23,6 +24,7 @@ import {
   type NodeHost,
   STATE_DIRECTORY,
   StateDirectory,
+  stateFlag,
 } from "./state-directory.ts";
 import { waitFor } from "./wait.ts";
 
@@ -97,7 +99,7 @@ export class LocalCluster {
     const canRestart = state.owner === undefined || processState(state.owner) !== "gone";
     if (livingNodes(state).length > 0 || (mayBeDown && canRestart))
       return new LocalCluster(new ClusterRecord(directory, state.id));
-    const flag = stateDirectory === STATE_DIRECTORY ? "" : ` --state ${stateDirectory}`;
+    const flag = stateFlag(stateDirectory);
     const restart = canRestart ? `, or one node with \`ringhold cluster restart NAME${flag}\`` : "";
     throw new LocalClusterError(
       `The cluster in ${stateDirectory} is not running any more: start it again with \`ringhold cluster start${flag}\`${restart}`,
@@ -230,8 +232,9 @@ export class LocalCluster {
       what: `port ${entry.port} to be free`,
       timeoutMs: PORT_TIMEOUT_MS,
       intervalMs: 10,
-    }).catch(() => {
-      throw new LocalClusterError(`Port ${entry.port} of ${name} is in use by another program`);
+    }).catch(async () => {
+      const owner = await describePortOwner(entry.port, { mayAsk: true });
+      throw new LocalClusterError(`Port ${entry.port} of ${name} is in use by ${owner}`);
     });
     this.#control.start(entry);
     return this.#monitor.untilJoined(name, { ...options, mayBeBlocked: true });

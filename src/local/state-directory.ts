@@ -2,8 +2,10 @@
 // The file is the single source of truth. Every command reads it, changes it and replaces it atomically, so a
 // reader never sees a partial file.
 
-import { existsSync, mkdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { compareNames } from "../base/text/name-order.ts";
+import { shellWord } from "../base/text/shell-word.ts";
 import type { ProcessIdentity } from "../io/os/os-process.ts";
 import { readText } from "../io/os/text-file.ts";
 import { type ProcessTable, SYSTEM_PROCESSES } from "./process-table.ts";
@@ -78,6 +80,14 @@ export class StateDirectory {
     return join(this.path, "logs", `${name}.log`);
   }
 
+  /** Returns the names of the nodes that have a log, ordered by their number. */
+  loggedNodes(): string[] {
+    const folder = join(this.path, "logs");
+    return (existsSync(folder) ? readdirSync(folder) : [])
+      .flatMap((file) => /^node-\d+(?=\.log$)/.exec(file) ?? [])
+      .sort(compareNames);
+  }
+
   /** Returns the last lines of a node's log; "" if it has none. */
   logTail(name: string, lineCount: number): string {
     const file = this.logFile(name);
@@ -108,6 +118,7 @@ export class StateDirectory {
     const next = `${this.#file()}.${process.pid}.tmp`;
     try {
       makeDirectory(join(this.path, "logs"));
+      if (this.#isDedicated() && !existsSync(this.#ignoreFile())) writeFileSync(this.#ignoreFile(), "*\n");
       writeFileSync(next, `${JSON.stringify(state, undefined, 2)}\n`);
       renameFile({ source: next, target: this.#file() });
     } catch (error) {
@@ -145,6 +156,7 @@ export class StateDirectory {
   removeAll(): void {
     this.clear();
     rmSync(join(this.path, "logs"), { recursive: true, force: true });
+    if (this.#isDedicated()) rmSync(this.#ignoreFile(), { force: true });
     try {
       rmdirSync(this.path);
     } catch {
@@ -155,6 +167,20 @@ export class StateDirectory {
   #file(): string {
     return join(this.path, "cluster.json");
   }
+
+  #ignoreFile(): string {
+    return join(this.path, ".gitignore");
+  }
+
+  /** A directory of another name may hold the user's files too, which Git must not ignore. */
+  #isDedicated(): boolean {
+    return basename(this.path) === STATE_DIRECTORY;
+  }
+}
+
+/** Returns what a suggested command needs to reach the state directory, with a leading space. */
+export function stateFlag(path: string): string {
+  return path === STATE_DIRECTORY ? "" : ` --state ${shellWord(path)}`;
 }
 
 export function addressOf({ place, port }: NodeEntry): string {

@@ -7,7 +7,7 @@ import { DEFAULT_PORT, PORT_MAX } from "../../base/connection/address.ts";
 import { countOf } from "../../base/text/text-table.ts";
 import { monotonicMs } from "../../io/time/clock.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
-import { STATE_DIRECTORY } from "../../local/state-directory.ts";
+import { STATE_DIRECTORY, stateFlag } from "../../local/state-directory.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import {
   checkNodeFlags,
@@ -139,8 +139,10 @@ function announce(cluster: LocalCluster, options: StartOptions, ms: number): voi
   if (first !== undefined) printLine(`Page: http://${first.address}/`);
   const isFoundHere = options.state === STATE_DIRECTORY;
   if (first !== undefined && first.port !== DEFAULT_PORT)
-    printMessage(`for other commands${isFoundHere ? " in other folders" : ""}: export RINGHOLD_URL=${url}`);
-  const state = isFoundHere ? "" : ` --state ${options.state}`;
+    printMessage(
+      `for other commands${isFoundHere ? " outside this folder" : ""}: export RINGHOLD_URL=${url}`,
+    );
+  const state = stateFlag(options.state);
   printMessage(
     options.detach
       ? `stop them with: ${commandName()} cluster stop${state}`

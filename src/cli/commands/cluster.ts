@@ -1,11 +1,12 @@
 // `ringhold cluster ...`: local clusters of real processes. `start` is in cluster-start.ts. The commands here
-// act on a running cluster, which they find by its state directory.
+// act on a running cluster, which they find by its state directory, also from a subfolder.
 
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { Command } from "commander";
 import { sleep } from "../../io/time/real-timers.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
-import { STATE_DIRECTORY } from "../../local/state-directory.ts";
+import { STATE_DIRECTORY, stateFlag } from "../../local/state-directory.ts";
 import { option } from "../options.ts";
 import { collectLocalView, processesOf } from "../output/fetch-cluster-status.ts";
 import { widthOf } from "../output/fit-width.ts";
@@ -17,6 +18,7 @@ import { withRemovalNote } from "../output/removal-note.ts";
 import { renderPlan } from "../output/ring-table.ts";
 import { namedCommand } from "../parse-command-signature.ts";
 import { type SimulatedChange, simulate } from "../planning/simulate-ring-change.ts";
+import type { LogsOptions } from "./cluster-logs.ts";
 import { clusterStartCommand } from "./cluster-start.ts";
 
 const PROGRESS_INTERVAL_MS = 500;
@@ -52,6 +54,13 @@ export function clusterCommand(): Command {
     .addCommand(nodeAction("resume", "resume a paused node"))
     .addCommand(
       withState("restart <name>", "stop a node if it runs, and start it under the same name").action(restart),
+    )
+    .addCommand(
+      withState("logs [name]", "print the logs of all nodes or of one, merged by time")
+        .addOption(option("-f, --follow", "keep printing new lines until Ctrl-C"))
+        .action(async (name: string | undefined, options: LogsOptions) =>
+          (await import("./cluster-logs.ts")).showLogs(name, options),
+        ),
     );
 }
 
@@ -68,8 +77,20 @@ function nodeAction(verb: keyof typeof PAST_TENSE, description: string): Command
 
 function withState(nameAndArguments: string, description: string): Command {
   return namedCommand(nameAndArguments, description)
-    .addOption(option("--state <directory>", "the cluster's state directory", { fallback: STATE_DIRECTORY }))
-    .addOption(option("--json", "print JSON"));
+    .addOption(
+      option("--state <directory>", "the cluster's state directory", {
+        fallback: STATE_DIRECTORY,
+        fallbackText: `${STATE_DIRECTORY} in this folder or above it`,
+      }),
+    )
+    .addOption(option("--json", "print JSON"))
+    .hook("preAction", findState);
+}
+
+async function findState(command: Command): Promise<void> {
+  if (command.getOptionValueSource("state") !== "default" || existsSync(STATE_DIRECTORY)) return;
+  const { findStateDirectory } = await import("../../local/find-local-cluster.ts");
+  command.setOptionValueWithSource("state", findStateDirectory()?.path ?? STATE_DIRECTORY, "config");
 }
 
 function withDryRun(command: Command): Command {
@@ -92,10 +113,11 @@ async function showStatus(options: StateOptions): Promise<void> {
 
 async function restart(name: string, options: StateOptions): Promise<void> {
   const cluster = await openCluster(options, { mayBeDown: true });
+  await (await import("../output/discard-notes.ts")).noteDiscardOfRestart(cluster);
   const waiting = await withProgress(cluster, (onProgress) => cluster.restart(name, { onProgress }));
   if (waiting === "") return printDone(options, { restarted: name });
   const down = cluster.nodes().filter(({ state }) => state !== "running");
-  const flag = options.state === STATE_DIRECTORY ? "" : ` --state ${options.state}`;
+  const flag = stateFlag(options.state);
   const remedies = down.map(
     (node) => `  ringhold cluster ${node.state === "paused" ? "resume" : "restart"} ${node.name}${flag}`,
   );
@@ -109,14 +131,19 @@ async function restart(name: string, options: StateOptions): Promise<void> {
 }
 
 async function stop(options: StateOptions): Promise<void> {
-  const cluster = await openCluster(options, { mayBeDown: true });
-  const names = cluster.nodes().map((node) => node.name);
-  await cluster.stop();
-  printDone(options, { stopped: names });
+  const { stopOrphans } = await import("../../local/orphans.ts");
+  const stopped = await stopOrphans(options.state);
+  if (stopped.length === 0) {
+    const cluster = await openCluster(options, { mayBeDown: true });
+    stopped.push(...cluster.nodes().map((node) => node.name));
+    await cluster.stop();
+  }
+  printDone(options, { stopped });
 }
 
 async function add(options: ChangeOptions): Promise<void> {
   const cluster = await openCluster(options);
+  await (await import("../output/discard-notes.ts")).noteDiscardOfAdd(cluster, options.state);
   if (options.dryRun)
     return showPlan(cluster, { verb: "add", count: 1, names: [cluster.nextName()] }, options);
   const { name, address, pid } = await withProgress(cluster, (onProgress) => cluster.add({ onProgress }));
@@ -169,6 +196,7 @@ async function showPlan(
 
 async function openCluster({ state }: StateOptions, { mayBeDown = false } = {}): Promise<LocalCluster> {
   const { LocalCluster } = await import("../../local/local-cluster.ts");
+  await (await import("../../local/orphans.ts")).checkNotElsewhere(state);
   return LocalCluster.open(state, { mayBeDown });
 }
 

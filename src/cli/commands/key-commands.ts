@@ -2,10 +2,11 @@
 // and locate. A command that finds its key absent exits with code 1.
 import { type Command, Option } from "commander";
 import { wallMs } from "../../io/time/clock.ts";
-import { type ConnectionOptions, withCache } from "../connection.ts";
+import { type ConnectionOptions, withCache, withConnectionOptions } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import { finiteNumber, integer, lifetime, option, withOptions } from "../options.ts";
 import { printJson, printKey, printLine, printMessage, printResult, writeValue } from "../output/output.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import {
   clientCommand,
   type ReadOptions,
@@ -47,11 +48,7 @@ export function keyCommands(): Command[] {
       option("--limit <count>", "maximum number of keys", { parse: integer(1, Number.MAX_SAFE_INTEGER) }),
     ]).action(listKeys),
     clientCommand("size", "print the approximate number of keys").action(size),
-    clientCommand("clear", "delete every key of the cluster, or those with a prefix")
-      // No variable: a RINGHOLD_PREFIX that is meant for `keys` must not decide what is deleted.
-      .addOption(new Option("--prefix <text>", "only keys that begin with this text"))
-      .addOption(option("--yes", "confirm the deletion of every key"))
-      .action(clear),
+    clearCommand(),
     clientCommand("locate <key>", "print a key's slot and the nodes that keep it, owner first").action(
       locate,
     ),
@@ -132,15 +129,37 @@ function size(options: ConnectionOptions): Promise<void> {
   });
 }
 
-async function clear(options: ConnectionOptions & { yes?: boolean; prefix?: string }): Promise<void> {
-  const { prefix } = options;
+interface ClearOptions extends ConnectionOptions {
+  readonly yes?: boolean;
+  readonly prefix?: string;
+}
+
+function clearCommand(): Command {
+  const command = namedCommand("clear", "delete every key of the cluster, or those with a prefix");
+  // Hooks run in order, and a usage error needs no word on which cache was chosen.
+  command.hook("preAction", () => checkClear(command.opts<ClearOptions>()));
+  return withOptions(
+    withConnectionOptions(command, () => "clears"),
+    [
+      // No variable: a RINGHOLD_PREFIX that is meant for `keys` must not decide what is deleted.
+      new Option("--prefix <text>", "only keys that begin with this text"),
+      option("--yes", "confirm the deletion of every key"),
+    ],
+  ).action(clear);
+}
+
+function checkClear({ prefix, yes }: ClearOptions): void {
   // Without quotes, an empty shell variable leaves the next flag in its place.
   if (prefix === "" || prefix?.startsWith("--"))
     throw new UsageError("--prefix must not be empty or a flag: to delete every key, use only --yes");
   if (prefix?.endsWith("*")) printMessage("note: --prefix is not a pattern, so * matches only itself");
-  if (prefix === undefined && !options.yes)
+  if (prefix === undefined && !yes)
     throw new UsageError("clear deletes every key of the cluster: add --yes to confirm");
-  await withCache(options, async (cache) => {
+}
+
+function clear(options: ClearOptions): Promise<void> {
+  const { prefix } = options;
+  return withCache(options, async (cache) => {
     await (prefix === undefined ? cache : cache.view(prefix)).clear();
     printResult(options, withoutUndefined({ cleared: true, prefix }), "OK");
   });

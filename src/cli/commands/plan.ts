@@ -32,7 +32,8 @@ const GIB = 1024 ** 3;
 
 export function planCommand(): Command {
   const command = new Command("plan").description("how many nodes a cache needs, and how large");
-  return withOptions(withConnectionOptions(command), [
+  withConnectionOptions(command, () => (command.opts<PlanOptions>().running ? "asks" : "none"));
+  return withOptions(command, [
     option("--running", "show the free capacity of the running cluster"),
     option("--keys <count>", "how many keys, such as 50m", { parse: amount }),
     option("--value <size>", "average size of a value", { parse: size, fallback: 400, fallbackText: "400b" }),

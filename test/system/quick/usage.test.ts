@@ -28,6 +28,7 @@ afterAll(() => {
 describe("ringhold", () => {
   test.each<[string, readonly string[], NodeJS.ProcessEnv, RegExp]>([
     ["an unknown command", ["nodes"], {}, /unknown command 'nodes' \(Did you mean node\?\)/],
+    ["a subcommand without its group", ["start"], {}, /'start' \(Did you mean cluster start\?\)/],
     ["an unknown option", ["status", "--wtach"], {}, /unknown option '--wtach' \(Did you mean --watch\?\)/],
     ["a missing argument", ["get"], {}, /missing required argument 'key'/],
     ["one argument too many", ["get", "a", "b"], {}, /too many arguments/],
@@ -169,7 +170,7 @@ describe("ringhold", () => {
     expect(sameHelps.map(({ code }) => code)).toEqual([0, 0, 0, 0]);
     expect(sameHelps.slice(0, 2).map(({ stdout }) => stdout)).toEqual([help.stdout, help.stdout]);
     expect(help.stdout.replaceAll(/\s+/g, " ")).toContain(
-      "(default: the local cluster of this folder, or 127.0.0.1:7400, env: RINGHOLD_URL)",
+      "(default: the local cluster of this project, or 127.0.0.1:7400, env: RINGHOLD_URL)",
     );
     expect(help.stdout).toContain("RINGHOLD_IF_ABSENT");
     expect(help.stdout).toContain("--if-absent");

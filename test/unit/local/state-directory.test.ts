@@ -38,6 +38,16 @@ describe("StateDirectory", () => {
     expect(existsSync(join(root, "state"))).toBe(false);
   });
 
+  test("has Git ignore a directory named .ringhold, but no other, and removes that file with the rest", () => {
+    const [own, other] = [new StateDirectory(join(root, ".ringhold")), new StateDirectory(join(root, "etc"))];
+
+    for (const each of [own, other]) each.write(state);
+
+    expect([own, other].map(({ path }) => existsSync(join(path, ".gitignore")))).toEqual([true, false]);
+    own.removeAll();
+    expect(existsSync(own.path)).toBe(false);
+  });
+
   test("throws with advice when the state file is missing or is not a cluster's", () => {
     const directory = new StateDirectory(root);
     expect(() => directory.readOrThrow()).toThrow(

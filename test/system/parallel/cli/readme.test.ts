@@ -26,9 +26,13 @@ test("The README's commands print what it shows, through the kill of a node", as
   const steps = session.text.split("$ npx ringhold ").slice(1);
 
   expect(steps.length).toBeGreaterThan(3);
+  let page: string | undefined;
   for (const step of steps) {
     const [line = "", ...shown] = step.split("\n");
+    // The page that the first command recommends must be there to show the kill.
+    if (line === "cluster stop") expect((await fetch(page!)).ok).toBe(true);
     const { stdout } = await run(line.replace("cluster start", "$& --port 0"));
+    page ??= /http:\S+/.exec(stdout)?.[0];
     env.RINGHOLD_URL = /ringhold:\S+/.exec(stdout)?.[0] ?? env.RINGHOLD_URL;
     expect(masked(stdout)).toContain(masked(shown.join("\n")));
   }
