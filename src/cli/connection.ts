@@ -32,6 +32,19 @@ export interface ConnectionOptions {
   readonly json?: boolean;
 }
 
+interface Login {
+  readonly user: string | undefined;
+  readonly secret: readonly string[] | undefined;
+}
+
+interface Credentials extends Login {
+  /** `undefined` if TLS is off. */
+  readonly tls: NodeHttpOptions["tls"];
+}
+
+/** What each command has read from its files. A pipe can be read only once. */
+const CREDENTIALS = new WeakMap<ConnectionOptions, Credentials>();
+
 /**
  * Adds `--server`, `--timeout`, `--cluster`, `--user`, `--secret-file`, `--tls-*` and `--json` to a command.
  * Without a server, the command uses the local cluster or the local cache of the current project.
@@ -85,8 +98,8 @@ export async function withCache(
   options: ConnectionOptions,
   use: (cache: Cache, driver: ClientDriver) => Promise<void>,
 ): Promise<void> {
-  const { user, secret } = readLogin(options);
-  const tls = readTls(options) ?? options.server.isTls;
+  const { user, secret, tls: files } = credentialsOf(options);
+  const tls = files?.ca === undefined ? options.server.isTls : files;
   const client = await import("../client/cache.ts");
   const { connectDriver } = await import("../client/connect.ts");
   const { server, timeout, cluster } = options;
@@ -101,25 +114,26 @@ export async function withCache(
 
 /** Returns the options for HTTP requests to nodes. */
 export function httpOptions(options: ConnectionOptions): NodeHttpOptions {
-  const { user, secret } = readLogin(options);
-  return { timeoutMs: options.timeout, user, secret: secret?.[0], tls: tlsFor(options) };
+  const { user, secret, tls } = credentialsOf(options);
+  return { timeoutMs: options.timeout, user, secret: secret?.[0], tls };
 }
 
 /** Returns the options for admin commands to nodes. */
 export function commandOptions(options: ConnectionOptions): NodeCommandOptions {
-  return { timeoutMs: options.timeout, ...readLogin(options), tls: tlsFor(options) };
+  return { timeoutMs: options.timeout, ...credentialsOf(options) };
 }
 
-/** Returns the TLS settings, or `undefined` if TLS is off. */
-function tlsFor(options: ConnectionOptions): NodeHttpOptions["tls"] {
-  return readTls(options) ?? (options.server.isTls ? {} : undefined);
+function credentialsOf(options: ConnectionOptions): Credentials {
+  const credentials = CREDENTIALS.get(options) ?? {
+    ...readLogin(options),
+    tls: readTls(options) ?? (options.server.isTls ? {} : undefined),
+  };
+  CREDENTIALS.set(options, credentials);
+  return credentials;
 }
 
 /** Returns the credentials from `--user` and `--secret-file`, or from RINGHOLD_URL. */
-function readLogin({ server, user, secretFile }: ConnectionOptions): {
-  readonly user: string | undefined;
-  readonly secret: readonly string[] | undefined;
-} {
+function readLogin({ server, user, secretFile }: ConnectionOptions): Login {
   const { login } = server;
   if (login === undefined) return { user, secret: readSecrets(secretFile) };
   if (user === undefined && secretFile === undefined)

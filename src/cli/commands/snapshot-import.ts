@@ -41,10 +41,10 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
       withCleanUp(
         async () => {
           const target = { cache, redis: new RedisEntries(driver) };
-          const before = await viewIfAllowed(options);
+          const before = await viewIfOpen(options);
           for await (const outcome of importEntries(target, source.chunks(), options))
             report.add(outcome, source.share);
-          report.evicted = evictedBetween(before, before && (await viewIfAllowed(options)));
+          report.evicted = evictedBetween(before, before && (await viewIfOpen(options)));
         },
         () => report.stopped(),
       ),
@@ -53,9 +53,10 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
   report.finish(options.json === true);
 }
 
-/** `undefined` if the status cannot be read, as by a user without the permission `admin`. */
-function viewIfAllowed(options: ConnectionOptions): Promise<ClusterView | undefined> {
+/** `undefined` if the status cannot be read without a secret. Unlike a link, HTTP would send that itself. */
+async function viewIfOpen(options: ConnectionOptions): Promise<ClusterView | undefined> {
   const http = { ...httpOptions(options), timeoutMs: STATUS_MS_MAX };
+  if (http.secret !== undefined) return undefined;
   return collectView(options.server.seeds, http).catch(() => undefined);
 }
 
