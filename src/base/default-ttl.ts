@@ -1,10 +1,18 @@
-// Lets an adapter see the default TTL of a cache or view. The symbol is registered, because an application
-// can load the adapter and the cache from different copies of the package.
+// Lets an adapter see the default TTL of a cache or view, which the application may have wrapped in a proxy.
 
-/** Names a method, which a proxy of the cache passes on like the public ones. It returns 0 for no TTL. */
-export const DEFAULT_TTL_MS: unique symbol = Symbol.for("ringhold.defaultTtlMs");
+/**
+ * Names a hidden data property of a cache, which is 0 for no TTL. Proxies pass that on unchanged. They wrap
+ * methods, may call a getter on themselves, and often fail on a symbol.
+ */
+export const DEFAULT_TTL_MS = "ringhold.defaultTtlMs";
 
-/** Whether entries expire that are stored in `cache` without a `ttl`. */
+/** Whether entries are known to expire that are stored in `cache` without a `ttl`. */
 export function hasDefaultTtl(cache: object): boolean {
-  return Boolean((cache as { [DEFAULT_TTL_MS]?: () => number })[DEFAULT_TTL_MS]?.());
+  try {
+    const ttlMs: unknown = Reflect.get(cache, DEFAULT_TTL_MS);
+    return typeof ttlMs === "number" && ttlMs > 0;
+  } catch {
+    // A proxy may refuse all but the public names.
+    return false;
+  }
 }

@@ -99,11 +99,6 @@ export class Cache {
     traceCalls(Cache.prototype, { methods: TRACED_CALLS }, (cache, key) =>
       typeof key === "string" ? cache.#context.prefix + key : undefined,
     );
-    Object.defineProperty(Cache.prototype, DEFAULT_TTL_MS, {
-      value(this: Cache): number {
-        return this.#context.keep.ttlMs;
-      },
-    });
   }
 
   readonly #driver: ClientDriver;
@@ -125,6 +120,7 @@ export class Cache {
       driver,
       view ?? { prefix: "", keep, isNear: near !== undefined, stats: new ClientStats() },
     );
+    Object.defineProperty(this, DEFAULT_TTL_MS, { value: this.#context.keep.ttlMs, configurable: true });
     if (this.#context.isNear) startNearCache(driver);
     this.#shared = view?.shared ?? {
       source: new ReadThrough(driver, this.#context.stats),
