@@ -132,12 +132,14 @@ export class FastMsgpackEncoder {
     // Some built-ins without properties, such as iterators, inherit the constructor `Object`.
     if (names.length === 0) return isPlain(object) ? writeMapHeader(this.#view, start, 0) : FAILED;
     const id = this.#structures === undefined ? undefined : findStructure(this.#structures, names);
-    if (id !== undefined)
-      return this.#record(object, names, this.#recordHeader(id, names, start), depth, outer);
-    let at = writeMapHeader(this.#view, start, names.length);
+    const isRecord = id !== undefined;
+    let at = isRecord
+      ? this.#recordHeader(id, names, start)
+      : writeMapHeader(this.#view, start, names.length);
     // Once `for in` has met an object with integer names, V8 runs it slower for all.
     if (names.length > SHAPE_NAMES_MAX || startsWithDigit(names[0]!))
-      return this.#dictionary(object, names, at, depth);
+      return this.#dictionary(object, names, at, depth, isRecord);
+    if (isRecord) return this.#record(object, names, at, depth, outer);
     let isInTrie = this.#shapes.admits(names.length);
     let shape = this.#shapes.empty;
     let next = outer.inner;
@@ -162,14 +164,20 @@ export class FastMsgpackEncoder {
     return index === names.length ? at : FAILED;
   }
 
-  /** Writes the properties of an object whose names are data. */
-  #dictionary(object: Properties, names: readonly string[], start: number, depth: number): number {
+  /** Writes the properties of an object whose names are data. A record's header has its names already. */
+  #dictionary(
+    object: Properties,
+    names: readonly string[],
+    start: number,
+    depth: number,
+    isRecord: boolean,
+  ): number {
     let at = start;
     for (let index = 0; index < names.length && at !== FAILED; index++) {
       const name = names[index]!;
       const value = object[name];
       if (name === "__proto__" || (value === undefined && !(name in object))) return FAILED;
-      at = this.#text(name, at);
+      if (!isRecord) at = this.#text(name, at);
       if (at !== FAILED) at = this.#value(value, at, depth, this.#shapes.empty);
     }
     return at;

@@ -185,3 +185,13 @@ describe("decodeValue on hostile records", () => {
     expect(Object.getOwnPropertyNames(Object.prototype)).toEqual(inherited);
   });
 });
+
+test("encodeValue does not run `for in` on a record with integer names, which would slow it for all rows", () => {
+  const ownKeys = vi.fn(Reflect.ownKeys);
+  const counts = new Proxy({ 1: "a", 2: "b" }, { ownKeys });
+
+  const bytes = withRecords([counts, counts]);
+
+  expect(ownKeys).toHaveBeenCalledTimes(2);
+  expect(hexOf(bytes)).toBe(hexOf(bytesOf(`${MARKER} 92 d47240 92 a131 a132 a161 a162 40 a161 a162`)));
+});
