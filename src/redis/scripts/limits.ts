@@ -1,4 +1,4 @@
-// Resource limits for scripts. Exceeding one is reported in Redis' wording.
+// Resource limits for scripts.
 
 /** Memory limit of the Lua VM, including everything that scripts keep in it. */
 export const SCRIPT_BYTES_MAX = 64 * 1024 * 1024;
@@ -11,5 +11,7 @@ export const LOGGED_MAX = 16;
 /** A longer `redis.log` message is truncated. */
 export const LOGGED_BYTES_MAX = 1_000;
 
-/** Redis' error text for a killed script. Also used when a script is stopped for exceeding a limit. */
-export const KILLED = "Script killed by user with SCRIPT KILL.";
+/** The error text for a script that was stopped at a limit. It begins like Redis' text for SCRIPT KILL. */
+export function killedAt(limit: string): string {
+  return `Script killed: it exceeded the limit of ${limit}. Split its work among several calls.`;
+}

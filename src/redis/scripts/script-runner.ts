@@ -13,7 +13,7 @@
 
 import { Worker } from "node:worker_threads";
 import { clearTimeout, queueMicrotask, setTimeout } from "../../io/time/real-timers.ts";
-import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_KEYS_MAX } from "./limits.ts";
+import { killedAt, SCRIPT_BYTES_MAX, SCRIPT_KEYS_MAX } from "./limits.ts";
 import { PROGRESS, type ScriptJob, type ScriptResult } from "./worker-messages.ts";
 
 /** Processor time for one script. The worker thread is terminated when a script exceeds it. */
@@ -33,7 +33,8 @@ const BATCH_BYTES_MAX = 256 * 1024;
 /** What a job, and each of its keys and arguments, takes beside its bytes. */
 const JOB_BYTES = 1_024;
 const ITEM_BYTES = 128;
-const TIMED_OUT = `ERR ${KILLED} It ran for longer than ${SCRIPT_MS_MAX} ms.`;
+const TIMED_OUT = `ERR ${killedAt(`${SCRIPT_MS_MAX} ms of processor time`)}`;
+const KILLED = "ERR Script killed by user with SCRIPT KILL.";
 const BUSY = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 
 interface Waiting {
@@ -82,7 +83,7 @@ export class ScriptRunner {
   /** Terminates the running script (SCRIPT KILL). Returns false if no script is running. */
   kill(): boolean {
     if (this.#posted === 0) return false;
-    this.#replace(`ERR ${KILLED}`);
+    this.#replace(KILLED);
     return true;
   }
 

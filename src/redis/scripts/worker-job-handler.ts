@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { ReplyWriter } from "../protocol/reply.ts";
 import { REDIS_VERSION } from "../protocol/version.ts";
 import { errorTable } from "./conversions.ts";
-import { KILLED, LOGGED_BYTES_MAX, LOGGED_MAX, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./limits.ts";
+import { killedAt, LOGGED_BYTES_MAX, LOGGED_MAX, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./limits.ts";
 import { BIT } from "./lua/bit-library.ts";
 import { WIDE_INTEGERS } from "./lua/int64-wrappers.ts";
 import { fromJson, toJson } from "./lua/json.ts";
@@ -24,6 +24,7 @@ const VM_BYTES_MAX = 32 * 1024 * 1024;
 /** The numbers that scripts pass to `redis.log` for the levels "notice" and "warning". */
 const LOG_NOTICE = 2;
 const LOG_WARNING = 3;
+const OUT_OF_STEPS = killedAt(`${SCRIPT_STEPS_MAX} steps`);
 
 const LIBRARIES: Libraries = {
   ...WIDE_INTEGERS,
@@ -73,7 +74,7 @@ export class WorkerJobHandler {
       if (outcome === "error") return failed(id, withPosition(String(value), sha, Number(line)));
       return { id, kind: "done", ...(this.#run?.result(value, this.#writer) ?? NOTHING) };
     } catch (error) {
-      if (error instanceof LuaStopped) return failed(id, withPosition(`ERR ${KILLED}`, sha, 1));
+      if (error instanceof LuaStopped) return failed(id, withPosition(`ERR ${OUT_OF_STEPS}`, sha, 1));
       if (!(error instanceof LuaBroken)) throw error;
       this.#lua = undefined;
       return failed(
@@ -97,7 +98,11 @@ export class WorkerJobHandler {
 
   #vm(): Lua {
     if (this.#lua === undefined || this.#lua.memoryBytes > VM_BYTES_MAX) {
-      const limits = { memoryBytesMax: SCRIPT_BYTES_MAX, stepsMax: SCRIPT_STEPS_MAX, stepsMessage: KILLED };
+      const limits = {
+        memoryBytesMax: SCRIPT_BYTES_MAX,
+        stepsMax: SCRIPT_STEPS_MAX,
+        stepsMessage: OUT_OF_STEPS,
+      };
       const setup = { boot: BOOT, libraries: LIBRARIES };
       this.#lua = new Lua(setup, (name, args) => this.#answer(name, args), limits);
     }

@@ -66,6 +66,6 @@ test("ScriptRunner stops a script for its processor time, not for the time that 
 
   const result = await runner.run(jobOf("b", BACKTRACKING));
 
-  expect(result).toMatchObject({ kind: "failed", text: expect.stringContaining("ran for longer") });
+  expect(result).toMatchObject({ kind: "failed", text: expect.stringContaining("limit of 1000 ms") });
   expect(readings).toBe(21);
 });

@@ -47,7 +47,7 @@ describe("Scripts", () => {
   });
 
   test.each([
-    ["loops", "while true do end", "-ERR Script killed by user with SCRIPT KILL."],
+    ["loops", "while true do end", "-ERR Script killed: it exceeded the limit of 50000000 steps"],
     [
       "loops and catches errors",
       "while true do pcall(function() while true do end end) end",
@@ -56,7 +56,7 @@ describe("Scripts", () => {
     [
       "tries a pattern in a billion ways",
       "return string.find(string.rep('a', 50000), string.rep('.-', 20) .. 'b')",
-      "-ERR Script killed",
+      "-ERR Script killed: it exceeded the limit of 1000 ms of processor time",
     ],
     ["fills its memory", "local s = 'x' while true do s = s .. s end", "-OOM"],
     ["returns more than fits", "local t = {} for i = 1, 2e6 do t[i] = i end return t", "-OOM"],
