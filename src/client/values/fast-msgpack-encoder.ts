@@ -32,7 +32,13 @@ import { kindOf } from "./object-kinds.ts";
 import { type Properties, SHAPE_NAMES_MAX, type Shape, Shapes, startsWithDigit } from "./shapes.ts";
 import { writeShortText } from "./short-text.ts";
 import { writeTimestamp } from "./timestamps.ts";
-import { isWellFormed, needsExtension, VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
+import {
+  isWellFormed,
+  needsExtension,
+  OVERSIZE_FACTOR,
+  VALUE_CONTAINERS_MAX,
+  VALUE_DEPTH_MAX,
+} from "./validate-value.ts";
 import { encodeWtf8 } from "./wtf8.ts";
 
 const BUFFER_BYTES_MIN = 8 * 1024;
@@ -52,6 +58,8 @@ export class FastMsgpackEncoder {
   #view: DataView = new DataView(this.#bytes.buffer);
   /** The size of the buffer without `SPARE_BYTES`. */
   #limit = -1;
+  /** `checkValue` rejects a longer array without reading it, which for holes is slow. */
+  #itemsMax = 0;
   #containers = 0;
   /** The distinct lists of property names written so far; `undefined` unless option `records` is on. */
   #structures: (readonly string[])[] | undefined;
@@ -63,9 +71,10 @@ export class FastMsgpackEncoder {
   }
 
   /** Returns the value's bytes, which the next call overwrites, or `undefined` if it is not plain data. */
-  write(value: unknown, useRecords: boolean): Uint8Array | undefined {
+  write(value: unknown, useRecords: boolean, bytesMax: number = WRITTEN_BYTES_MAX): Uint8Array | undefined {
     if (this.#isBusy) return undefined;
     this.#isBusy = true;
+    this.#itemsMax = Math.min(WRITTEN_BYTES_MAX, Math.floor(OVERSIZE_FACTOR * bytesMax));
     this.#containers = 0;
     this.#structures = useRecords ? [] : undefined;
     try {
@@ -121,6 +130,7 @@ export class FastMsgpackEncoder {
 
   #items(items: readonly unknown[], start: number, depth: number, outer: Shape): number {
     const { length } = items;
+    if (length > this.#itemsMax) return FAILED;
     let at = start;
     for (let index = 0; index < length && at !== FAILED; index++)
       at = this.#value(items[index], at, depth, outer);

@@ -82,10 +82,11 @@ const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffer
  */
 export function packGeneral(
   value: unknown,
+  bytesMax: number = Number.POSITIVE_INFINITY,
   packCopy?: (copy: unknown) => Uint8Array | undefined,
 ): Uint8Array {
   try {
-    const needs = checkValue(value);
+    const needs = checkValue(value, { bytesMax, useRecords: packCopy !== undefined });
     if (needs === undefined && packCopy === undefined) return packr.pack(value);
     const copy = rebuild(value, needs);
     return packCopy?.(copy) ?? withPlainTexts(packr.pack(copy));

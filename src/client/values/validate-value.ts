@@ -1,11 +1,14 @@
 // Validates a value before encoding: msgpackr would silently drop functions, overflow the stack on a cycle,
 // and turn a forgotten `await` into an empty object. The walk is iterative, and errors name the path of the
-// offending part.
+// offending part. It also adds up the least size of each part, because shared parts and holes let a small
+// value take gigabytes to encode.
 
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
 import { codeUnitAt } from "../../base/text/code-units.ts";
+import { formatBytes } from "../../base/text/units.ts";
 import { partsOfError } from "./error-codec.ts";
+import { isFieldName } from "./msgpack-record-format.ts";
 import { kindOf, type ObjectKind } from "./object-kinds.ts";
 import { viewNumber } from "./typed-arrays.ts";
 
@@ -13,6 +16,15 @@ import { viewNumber } from "./typed-arrays.ts";
 export const VALUE_DEPTH_MAX = 128;
 /** The most objects, arrays, maps and sets in one value. A shared one counts each time it occurs. */
 export const VALUE_CONTAINERS_MAX = 1_000_000;
+
+/** The walk stops at this multiple of the size limit. Up to it, the error can give the exact size. */
+export const OVERSIZE_FACTOR = 1.5;
+
+export interface ValueLimit {
+  readonly bytesMax: number;
+  /** Whether objects may share their property names. */
+  readonly useRecords: boolean;
+}
 
 /** Object types that would not survive a round trip, each with its description for the error message. */
 const REFUSED: readonly (readonly [isOne: (value: object) => boolean, what: string])[] = [
@@ -41,6 +53,7 @@ interface Frame {
   readonly required: number;
   /** How many objects and arrays had been visited when the walk entered this one. */
   readonly before: number;
+  readonly bytesBefore: number;
   next: number;
 }
 
@@ -56,10 +69,11 @@ export interface ValueNeeds {
  * byte order mark, an object with `toJSON`, and a Date from another `vm` context. Unstorable properties of
  * errors, such as the sockets that libraries attach, are omitted.
  *
- * @throws {CacheError} ERR_INVALID_ARGUMENT naming the path in the value; ERR_TOO_LARGE for too many objects
+ * @throws {CacheError} ERR_INVALID_ARGUMENT naming the path in the value; ERR_TOO_LARGE for too many objects,
+ * or far too many bytes
  */
-export function checkValue(value: unknown): ValueNeeds | undefined {
-  const check = new ValueCheck();
+export function checkValue(value: unknown, limit: ValueLimit): ValueNeeds | undefined {
+  const check = new ValueCheck(limit);
   check.run(value);
   return check.needsRebuild ? check : undefined;
 }
@@ -69,14 +83,25 @@ class ValueCheck implements ValueNeeds {
   readonly #frames: Frame[] = [];
   #containers = 0;
   readonly #leftOut = new Map<object, Set<string>>();
+  readonly #limit: ValueLimit;
+  /** A lower bound on the encoded size of the parts seen so far. */
+  #bytes = 0;
+
+  constructor(limit: ValueLimit) {
+    this.#limit = limit;
+  }
 
   isLeftOut(error: object, name: string): boolean {
     return this.#leftOut.get(error)?.has(name) === true;
   }
 
   run(value: unknown): void {
+    const { bytesMax } = this.#limit;
     this.#visit(value);
     for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
+      // An optional property of an Error may yet be left out.
+      if (this.#bytes > OVERSIZE_FACTOR * bytesMax && !this.#frames.some(isInOptionalPart))
+        throw tooLarge(this.#bytes, bytesMax, "at least ");
       if (frame.next === frame.parts.length) {
         this.#frames.pop();
         continue;
@@ -98,10 +123,12 @@ class ValueCheck implements ValueNeeds {
     if (problem !== undefined) throw invalid(frames, problem);
     if (typeof subject !== "object" || subject === null) {
       this.needsRebuild ||= subject !== part || needsExtension(subject) || isCut(subject);
+      this.#bytes += extraBytesOf(subject);
       return;
     }
     const kind = kindOf(subject);
     this.needsRebuild ||= subject !== part || needsStandIn(subject, kind);
+    if (kind === "view" || kind === "buffer") this.#bytes += (subject as ArrayBuffer).byteLength;
     if (LEAVES.has(kind)) return;
     if (frames.some(({ container }) => container === subject)) {
       throw invalid(frames, "a reference back to an object that contains it");
@@ -111,7 +138,13 @@ class ValueCheck implements ValueNeeds {
     const required = kind === "error" ? ERROR_PARTS_REQUIRED : ALL_REQUIRED;
     const [parts, names] = partsOf(subject, kind, frames);
     this.needsRebuild ||= kind === "object" && names?.some(isCut) === true;
-    frames.push({ container: subject, parts, names, required, before: this.#containers, next: 0 });
+    const before = this.#containers;
+    const bytesBefore = this.#bytes;
+    frames.push({ container: subject, parts, names, required, before, bytesBefore, next: 0 });
+    this.#bytes += parts.length;
+    if (kind === "object")
+      for (const name of names!)
+        if (!this.#limit.useRecords || !isFieldName(name)) this.#bytes += name.length;
   }
 
   /**
@@ -119,15 +152,27 @@ class ValueCheck implements ValueNeeds {
    * returns true.
    */
   #leaveOut(): boolean {
-    const index = this.#frames.findLastIndex(({ next, required }) => next > required);
+    const index = this.#frames.findLastIndex(isInOptionalPart);
     const frame = this.#frames[index];
     if (frame === undefined) return false;
     this.#frames.length = index + 1;
     this.#containers = frame.before;
+    this.#bytes = frame.bytesBefore;
     const names = this.#leftOut.get(frame.container) ?? new Set();
     this.#leftOut.set(frame.container, names.add(frame.names?.[frame.next - 1] ?? ""));
     return true;
   }
+}
+
+function isInOptionalPart({ next, required }: Frame): boolean {
+  return next > required;
+}
+
+/** The least that a primitive takes beyond its first byte, which its container has counted. */
+function extraBytesOf(value: unknown): number {
+  if (typeof value === "string") return value.length;
+  if (typeof value === "number") return value >> 0 === value || value >>> 0 === value ? 0 : 8;
+  return value === undefined ? 2 : 0;
 }
 
 /** Applies an object's `toJSON`, if any. Dates and typed arrays are exempt: they have their own encodings. */
@@ -255,6 +300,14 @@ function placeIn({ names, next }: Frame): string {
 function showKey(key: unknown): string {
   if (typeof key === "string") return JSON.stringify(key.slice(0, 100));
   return typeof key === "object" || typeof key === "function" ? "..." : String(key);
+}
+
+export function tooLarge(bytes: number, bytesMax: number, qualifier: "" | "at least " = ""): CacheError {
+  return new CacheError(
+    "ERR_TOO_LARGE",
+    `Value must be at most ${bytesMax} bytes (${formatBytes(bytesMax)}), received ${qualifier}${bytes}`,
+    { details: { bytes, bytesMax }, applied: "no" },
+  );
 }
 
 function tooMany(): CacheError {

@@ -7,7 +7,6 @@
 
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
-import { formatBytes } from "../../base/text/units.ts";
 import { collectionKindOf, fieldPayload } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
 import { bareValue, hasMetadata } from "../../core/shared/entry-metadata.ts";
@@ -17,7 +16,7 @@ import { FastMsgpackEncoder } from "./fast-msgpack-encoder.ts";
 import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
 import { hasRecords } from "./msgpack-record-format.ts";
 import { Shapes } from "./shapes.ts";
-import { isWellFormed } from "./validate-value.ts";
+import { isWellFormed, tooLarge } from "./validate-value.ts";
 
 export interface EncodedValue {
   readonly format: ValueFormat;
@@ -84,7 +83,7 @@ function encode(value: unknown, bytesMax: number, useRecords: boolean): EncodedV
       { details: { argument: "value" }, applied: "no" },
     );
   }
-  return { format: VALUE_FORMAT.msgpack, bytes: pack(value, useRecords) };
+  return { format: VALUE_FORMAT.msgpack, bytes: pack(value, bytesMax, useRecords) };
 }
 
 // Short values use the Buffer pool: allocating a separate array takes several times as long.
@@ -104,13 +103,15 @@ function plain({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
-function pack(value: unknown, useRecords: boolean): Uint8Array {
-  const bytes = packPlain(value, useRecords);
-  return bytes ?? packGeneral(value, useRecords ? (copy) => packPlain(copy, true) : undefined);
+function pack(value: unknown, bytesMax: number, useRecords: boolean): Uint8Array {
+  const bytes = packPlain(value, bytesMax, useRecords);
+  return (
+    bytes ?? packGeneral(value, bytesMax, useRecords ? (copy) => packPlain(copy, bytesMax, true) : undefined)
+  );
 }
 
-function packPlain(value: unknown, useRecords: boolean): Uint8Array | undefined {
-  const bytes = writer.write(value, useRecords);
+function packPlain(value: unknown, bytesMax: number, useRecords: boolean): Uint8Array | undefined {
+  const bytes = writer.write(value, useRecords, bytesMax);
   return bytes && copyOf(bytes);
 }
 
@@ -157,12 +158,4 @@ function unpack(bytes: Uint8Array): unknown {
   if (value !== NOT_PLAIN) return value;
   if (hasRecords(bytes)) throw undecodable("its records are malformed");
   return unpackGeneral(bytes);
-}
-
-function tooLarge(bytes: number, bytesMax: number): CacheError {
-  return new CacheError(
-    "ERR_TOO_LARGE",
-    `Value must be at most ${bytesMax} bytes (${formatBytes(bytesMax)}), received ${bytes}`,
-    { details: { bytes, bytesMax }, applied: "no" },
-  );
 }

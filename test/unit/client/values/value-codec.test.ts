@@ -316,6 +316,75 @@ describe("encodeValue refusing", () => {
     expect(() => encodeValue(value, 100)).toThrowError(expect.objectContaining({ code: "ERR_TOO_LARGE" }));
   });
 
+  test.each([
+    ["text", "x".repeat(1_000)],
+    ["bytes", new Uint8Array(1_000)],
+    ["a Map", new Map([[1, "x".repeat(1_000)]])],
+    ["a long name", { ["x".repeat(1_000)]: 1 }],
+    ["fractions", Array.from({ length: 111 }, () => 0.5)],
+    ["holes", new Array(333)],
+    ["an error's property", Object.assign(new Error(), { body: "x".repeat(1_000) })],
+  ])("encodeValue stops early when 2,000 rows share %s", (_, shared) => {
+    for (const useRecords of [false, true]) {
+      let reads = 0;
+      const row = Object.defineProperty({}, "shared", { enumerable: true, get: () => ++reads && shared });
+      const value = [new Set(), ...new Array(2_000).fill(row)];
+      const details = { bytes: expect.toSatisfy((bytes) => bytes > 50_000), bytesMax: 50_000 };
+
+      expect(() => encodeValue(value, 50_000, useRecords)).toThrowError(
+        expect.objectContaining({ code: "ERR_TOO_LARGE", applied: "no", details }),
+      );
+      expect(reads).toBeLessThan(100);
+    }
+  });
+
+  test("encodeValue stops early when 300 plain rows share a string of 1 MiB", () => {
+    const logo = "x".repeat(2 ** 20);
+    const rows = Array.from({ length: 300 }, (_, id) => ({ id, logo }));
+
+    expect(() => encodeValue(rows, LIMIT)).toThrow(/received at least 12\d{6}$/);
+  });
+
+  test("encodeValue reads no item of an array that is far longer than the limit", () => {
+    const sparse = Object.defineProperty(new Array(30_000_000), 0, { get: () => expect.unreachable() });
+
+    expect(() => encodeValue(sparse, LIMIT)).toThrow("received at least 30000000");
+  });
+
+  test("encodeValue gives the exact size of a value that is a little too large", () => {
+    expect(() => encodeValue([new Uint8Array(120)], 100)).toThrow("received 125");
+  });
+
+  test("encodeValue does not count a large property of an error that is left out", () => {
+    const error = Object.assign(new Error("failed"), { response: { body: "x".repeat(1_000), end() {} } });
+
+    expect(encodeValue(error, 100).bytes).toEqual(encodeValue(new Error("failed"), 100).bytes);
+  });
+
+  test("encodeValue takes every value whose size equals the limit", () => {
+    const rows = Array.from(
+      { length: 50 },
+      () =>
+        new (class Row {
+          "a long name of a column" = 1;
+        })(),
+    );
+    const fits = (value: unknown, useRecords: boolean): void => {
+      const { bytes } = encodeValue([value], LIMIT, useRecords);
+      expect(encodeValue([value], bytes.length, useRecords).bytes).toEqual(bytes);
+    };
+
+    fits(rows, true);
+    fc.assert(
+      fc.property(
+        fc.anything({ withMap: true, withSet: true, withTypedArray: true, key: fc.lorem() }),
+        fc.boolean(),
+        fits,
+      ),
+      { numRuns: budget(1_000) },
+    );
+  });
+
   test("encodeValue takes what just fits", () => {
     expect(encodeValue("x".repeat(100), 100).bytes).toHaveLength(100);
     expect(encodeValue(new Uint8Array(100), 100).bytes).toHaveLength(100);
