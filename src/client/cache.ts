@@ -1,5 +1,9 @@
 // The public `Cache` API and its documentation. Calls on one key are implemented in `calls/`, and the others
 // in `features/`. Routing, failover and deadlines are in `core/`.
+//
+// In some signatures, `Given[0]` is a type from which the compiler infers nothing. Unlike `NoInfer`, it still
+// accepts a mock that declares another type there. Overloads must have equal type parameters, or a mock's
+// parameters get no types. The programs in `test/system/parallel/package/types` show what has to compile.
 
 import { DEFAULT_TTL_MS } from "../base/default-ttl.ts";
 import { slotOfKey } from "../base/hashing/hash.ts";
@@ -38,7 +42,7 @@ import { type CacheEntry, SingleReads } from "./calls/single-reads.ts";
 import { type Counter, SingleWrites } from "./calls/single-writes.ts";
 import type { ClientDriver } from "./driver/client-driver.ts";
 import type { KeepPlan } from "./driver/client-settings.ts";
-import { BulkCalls, type ManyEntries } from "./features/bulk/bulk-calls.ts";
+import { BulkCalls, type EntryList, type ManyEntries } from "./features/bulk/bulk-calls.ts";
 import { CollectionKey, type CollectionOptions } from "./features/collections/collection-key.ts";
 import { Hash } from "./features/collections/hash.ts";
 import { MemberSet } from "./features/collections/member-set.ts";
@@ -93,8 +97,11 @@ export interface KeyLocation {
  * ERR_TIMEOUT or ERR_UNREACHABLE at its deadline, ERR_OVERLOADED when load is shed, ERR_CLOSED after `close`.
  * Writes may also reject with ERR_NO_QUORUM (certainly not applied). An aborted call rejects with its
  * signal's reason.
+ *
+ * `V` is the type of the values, as given to {@link Cache.view}. Only the compiler checks it. The type
+ * parameter `Given` of some methods only guides inference: leave it out.
  */
-export class Cache {
+export class Cache<V = unknown> {
   static {
     traceCalls(Cache.prototype, { methods: TRACED_CALLS }, (cache, key) =>
       typeof key === "string" ? cache.#context.prefix + key : undefined,
@@ -142,7 +149,7 @@ export class Cache {
    * const user = await cache.get<{ name: string }>("user:1");
    * ```
    */
-  get<T = unknown>(key: string, options?: ReadOptions): Promise<T | undefined> {
+  get<T extends V = V>(key: string, options?: ReadOptions): Promise<T | undefined> {
     return this.#reads.get(key, options);
   }
 
@@ -155,7 +162,7 @@ export class Cache {
    * if (entry) await cache.set("stock:7", entry.value - 1, { ifVersion: entry.version, keepTtl: true });
    * ```
    */
-  getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
+  getEntry<T extends V = V>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
     return this.#reads.getEntry(key, options);
   }
 
@@ -175,7 +182,7 @@ export class Cache {
    * Stores a value: anything that msgpack can encode, plus Map, Set, Date, BigInt, typed arrays and
    * `undefined` inside objects. Strings and byte arrays are returned unchanged (a Buffer as a Uint8Array,
    * unless option `buffers` is set), class instances as plain objects, and errors with their own properties
-   * but no stack. The value is copied immediately.
+   * but no stack. The value is copied immediately. With `set<User>(...)`, the compiler checks its type.
    *
    * @param options Options, or just the ttl.
    * @returns `true` if stored, `false` if the condition did not hold
@@ -188,7 +195,11 @@ export class Cache {
    * const isFirst = await cache.set("lock:1", process.pid, { ttl: 30_000, ifAbsent: true });
    * ```
    */
-  set(key: string, value: unknown, options?: SetOptions | Ttl): Promise<boolean> {
+  set<T extends V = V, Given extends [V] = [T]>(
+    key: string,
+    value: Given[0],
+    options?: SetOptions | Ttl,
+  ): Promise<boolean> {
     return this.#writes.set(key, value, options);
   }
 
@@ -202,7 +213,8 @@ export class Cache {
    * caller reloads it. A load never overwrites a write, delete or invalidation made after the load began.
    *
    * @param load Receives `{ key, signal, stale }` and returns the value, or `undefined` for none. Its errors
-   * reach the callers unchanged. Wrap the value in {@link loaded} to give it its own options.
+   * reach the callers unchanged. Wrap the value in {@link loaded} to give it its own options. `stale` is
+   * `unknown` unless the call or its view names a type.
    * @param options Options, or just the ttl.
    * @example
    * ```ts
@@ -210,9 +222,9 @@ export class Cache {
    * const user = await cache.getOrSet("user:1", () => db.user(1), keep);
    * ```
    */
-  getOrSet<T>(
+  getOrSet<T extends V | undefined, Given extends [T] = [T]>(
     key: string,
-    load: (context: LoadContext<T>) => T | Promise<T>,
+    load: (context: LoadContext<Given[0]>) => T | Promise<T>,
     options?: LoadOptions | Ttl,
   ): Promise<T> {
     return this.#getOrSet.call(key, load, options);
@@ -234,14 +246,15 @@ export class Cache {
   /**
    * Returns a namespace: a cache for the keys under a prefix, with its own defaults. Its `clear()` and
    * `size()` cover only those keys. `clear()` is fast: it invalidates the prefix instead of scanning keys.
+   * With `view<User>(...)`, reads return that type, and the compiler checks that writes have it.
    *
    * @example
    * ```ts
-   * const users = cache.view("user:", { ttl: "10m", tags: ["users"] });
+   * const users = cache.view<{ name: string }>("user:", { ttl: "10m", tags: ["users"] });
    * await users.set("1", { name: "Ada" });
    * ```
    */
-  view(prefix: string, defaults: ViewOptions = {}): Cache {
+  view<T = V, Given extends [unknown] = [T]>(prefix: string, defaults: ViewOptions = {}): Cache<Given[0]> {
     const name = this.#context.prefix + checkPrefix(prefix);
     if (name === this.#context.prefix) throw invalidArgument("prefix", "at least one character", prefix);
     const given = checkOptions<ViewOptions & CallOptions>(defaults, OPTION_NAMES.view);
@@ -286,7 +299,7 @@ export class Cache {
    * const login = await cache.take("login-code:9f3c"); // works once
    * ```
    */
-  take<T = unknown>(key: string, options?: WriteOptions): Promise<T | undefined> {
+  take<T extends V = V>(key: string, options?: WriteOptions): Promise<T | undefined> {
     return this.#writes.take(key, options);
   }
 
@@ -383,7 +396,7 @@ export class Cache {
    * });
    * ```
    */
-  transaction<T>(run: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
+  transaction<T>(run: (tx: Transaction<V>) => T | Promise<T>, options?: CallOptions): Promise<T> {
     return transaction(
       { context: this.#context, writes: this.#writes, queues: this.#shared.transactions },
       run,
@@ -442,7 +455,7 @@ export class Cache {
    * const [ada, bob] = await cache.getMany(["user:1", "user:2"]);
    * ```
    */
-  getMany<T = unknown>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
+  getMany<T extends V = V>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
     return this.#bulk.getMany(keys, options);
   }
 
@@ -457,6 +470,15 @@ export class Cache {
    * await cache.setMany([{ key: "c", value: 3, ttl: 5000 }]);
    * ```
    */
+  setMany<Given extends [Record<string, never>] = [never]>(
+    entries: EntryList<V> | Given[0],
+    options?: SetManyOptions | Ttl,
+  ): Promise<void>;
+  /** Also takes an object of values by key. The overload above lets the compiler infer pairs from `map`. */
+  setMany<_Given extends [Record<string, never>] = [never]>(
+    entries: ManyEntries<V>,
+    options?: SetManyOptions | Ttl,
+  ): Promise<void>;
   setMany(entries: ManyEntries, options?: SetManyOptions | Ttl): Promise<void> {
     return this.#bulk.setMany(entries, options);
   }

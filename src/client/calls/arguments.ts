@@ -291,9 +291,9 @@ export function checkPrefix(prefix: unknown): string {
 }
 
 /** One entry of `setMany`. */
-export interface ManyEntry {
+export interface ManyEntry<V = unknown> {
   readonly key: string;
-  readonly value: unknown;
+  readonly value: V;
   readonly ttl?: Ttl | undefined;
 }
 

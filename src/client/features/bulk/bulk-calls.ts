@@ -31,9 +31,9 @@ import { clearAll, readMany, writeMany } from "./bulk-operations.ts";
 import { scanKeys, sweepSlots } from "./scatter-gather.ts";
 
 /** What {@link Cache.setMany} takes: pairs, objects, a Map, or an object of values by key. */
-export type ManyEntries =
-  | Iterable<readonly [string, unknown] | ManyEntry>
-  | Readonly<Record<string, unknown>>;
+export type ManyEntries<V = unknown> = EntryList<V> | Readonly<Record<string, V>>;
+
+export type EntryList<V> = Iterable<readonly [string, V] | ManyEntry<V>>;
 
 export class BulkCalls {
   readonly #context: CallContext;

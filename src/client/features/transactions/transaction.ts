@@ -46,7 +46,7 @@ interface Used {
 }
 
 /** Reads and writes keys inside `Cache.transaction`. Writes become visible together, at the commit. */
-export class Transaction {
+export class Transaction<V = unknown> {
   readonly #ports: TransactionPorts;
   readonly #used = new Map<string, Used>();
   readonly #calls = new Set<Promise<unknown>>();
@@ -58,7 +58,7 @@ export class Transaction {
   }
 
   /** Returns the value of a key, or `undefined` when it is absent. */
-  get<T = unknown>(key: string): Promise<T | undefined> {
+  get<T extends V = V>(key: string): Promise<T | undefined> {
     return this.#call(key, async () => {
       const { current } = await this.#read(key);
       return current && (this.#ports.decode(current.format, current.value!) as T);
@@ -66,7 +66,7 @@ export class Transaction {
   }
 
   /** Stores a value like `Cache.set`, but accepts no conditions. `options` may be just a TTL. */
-  set(key: string, value: unknown, options?: KeepOptions | Ttl): Promise<void> {
+  set(key: string, value: V, options?: KeepOptions | Ttl): Promise<void> {
     return this.#call(key, async () => {
       const given = checkTtlOptions<KeepOptions>(options, OPTION_NAMES.transactionSet);
       this.#change(this.#use(key), this.#ports.setChange(value, given));
