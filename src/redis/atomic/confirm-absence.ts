@@ -5,7 +5,7 @@
 import type { Failure } from "../../core/messages/replies.ts";
 import { DELETE_IF_ABSENT } from "../../core/messages/values.ts";
 import { TOMBSTONE_IF_MISSING } from "../../core/replica/restore-tombstones.ts";
-import { askAll, failureOf } from "../command-call.ts";
+import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 
 /** Deletes keys that read as missing. Returns whether all still were. Changes no live value. */

@@ -6,9 +6,9 @@
 
 import { monotonicMs } from "../../io/time/clock.ts";
 import { sleep } from "../../io/time/real-timers.ts";
-import { asMaybeApplied } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
 import { ABANDONED, GuardedKeyspace, isAbandoned, withoutGuard } from "../failover/guarded-keyspace.ts";
+import { asMaybeApplied } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { GroupDelete } from "./group-delete.ts";
 import { release, reserve } from "./key-reservations.ts";

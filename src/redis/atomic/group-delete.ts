@@ -10,7 +10,7 @@
 
 import type { Failure } from "../../core/messages/replies.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import { askAll, asMaybeApplied, failureOf, retryOnTimeout } from "../command-call.ts";
+import { askAll, asMaybeApplied, failureOf, retryOnTimeout } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { localFailure } from "../protocol/errors.ts";
 import type { KeyView, PendingWrite } from "./transaction-view.ts";

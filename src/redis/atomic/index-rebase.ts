@@ -4,7 +4,7 @@
 
 import { Collection } from "../../core/collections/collection.ts";
 import { compareBytes } from "../../core/collections/collection-format.ts";
-import { askAll, failureOf } from "../command-call.ts";
+import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 import { type CommitPorts, type Committed, commitWrites, type Item, itemOf } from "./commit-writes.ts";
 import { release, reserve } from "./key-reservations.ts";

@@ -3,8 +3,9 @@
 
 import { type Header, headerOf } from "../../core/collections/collection-format.ts";
 import { OUTLINE } from "../../core/collections/selection.ts";
-import { askAll, type Call, failureOf } from "../command-call.ts";
+import type { Call } from "../command-call.ts";
 import type { Services } from "../command-context.ts";
+import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Answer } from "../keyspace/keyspace.ts";
 import { keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";

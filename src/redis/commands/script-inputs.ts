@@ -3,17 +3,17 @@
 
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import type { KeyView } from "../atomic/transaction-view.ts";
-import { askAll, failureOf, retryOnTimeout } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
+import { askAll, failureOf, retryOnTimeout } from "../keyspace/fan-out.ts";
 import type { Answer, Got, Waiter } from "../keyspace/keyspace.ts";
 import { specOf } from "../protocol/command-table.ts";
 import { errorOf, localFailure } from "../protocol/errors.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
+import { runOne } from "../run-handler.ts";
 import { type KeyPage, type Listing, listingKey, type Missing } from "../scripts/worker-messages.ts";
 import { COUNT_MAX, LISTING_COMMANDS } from "./scan-commands.ts";
-import { runOne } from "./transactions.ts";
 
 /** Limit on the total size of the values that one script reads, and likewise of the keys that it lists. */
 const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;

@@ -14,13 +14,13 @@ import { readNow } from "../../io/time/clock.ts";
 import { setImmediate } from "../../io/time/real-timers.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { canWriteSeveral, versionsOf } from "../atomic/optimistic-commit.ts";
-import { Call, type CallListener } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import { endTransaction, type Queued } from "../connection/session.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
+import { runOne } from "../run-handler.ts";
 
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
 const BLOCKING_MS_MAX = 5;
@@ -130,22 +130,6 @@ export function inTransaction(handler: Handler): Handler {
     if (outcome.kind === "failed") return errorOf(outcome.failure, true);
     return new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
   };
-}
-
-/** Runs one queued command. Copies the reply's bytes, whose buffer may be reused before EXEC replies. */
-export function runOne(
-  { spec, request }: Queued,
-  handler: Handler,
-  keyspace: Keyspace,
-  context: Context,
-): Promise<Reply> {
-  return new Promise((resolve) => {
-    const listener: CallListener = {
-      callDone: ({ reply }) =>
-        resolve(reply instanceof Uint8Array ? Uint8Array.prototype.slice.call(reply) : (reply ?? null)),
-    };
-    runHandler(handler, new Call(spec, request.clone(), keyspace, listener), context);
-  });
 }
 
 interface Transaction {
@@ -284,24 +268,5 @@ class Replies {
   set(index: number, reply: Reply): void {
     if (!this.isFull) this.#bytes += bytesOf(reply);
     this.items[index] = this.isFull ? TOO_LARGE : reply;
-  }
-}
-
-/** Runs a handler, and ends the call with its result or error. */
-export function runHandler(handler: Handler, call: Call, context: Context): void {
-  const { onBug } = context.services;
-  try {
-    const result = handler(call, context);
-    if (result === undefined) return;
-    if (result instanceof Promise) {
-      result.then(
-        (reply) => call.done(reply),
-        (error: unknown) => call.fail(error, onBug),
-      );
-    } else {
-      call.done(result);
-    }
-  } catch (error) {
-    call.fail(error, onBug);
   }
 }

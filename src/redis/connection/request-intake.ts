@@ -1,11 +1,12 @@
 // Turns a connection's parsed requests into calls, according to the state of its session: checks each one,
 // queues it inside MULTI, and chooses its keyspace and its claim in the order.
 
-import { Call, type CallListener, STARTED_AT_ONCE } from "../command-call.ts";
+import { Call, type CallListener } from "../command-call.ts";
 import type { Handler, Services } from "../command-context.ts";
 import type { Command } from "../command-registry.ts";
 import type { GuardedKeyspace } from "../failover/guarded-keyspace.ts";
 import type { Redirects } from "../failover/redirects.ts";
+import { STARTED_AT_ONCE } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import {
   type ClaimRules,

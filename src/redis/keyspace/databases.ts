@@ -3,10 +3,10 @@
 
 import { databaseOf, databasePrefix, headOfKey, isShortenedKey } from "../../base/keys/redis-key-encoding.ts";
 import { longKeyIn } from "../../io/long-redis-keys.ts";
-import { ask, askAll, failureOf } from "../command-call.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { REPLY_BYTES_MAX } from "../protocol/reply.ts";
 import { NO_BYTES } from "../protocol/values.ts";
+import { ask, askAll, failureOf } from "./fan-out.ts";
 import type { KeyScan, Page } from "./key-scan.ts";
 import type { Answer, CoreKeyspace } from "./keyspace.ts";
 

@@ -18,8 +18,8 @@ import { SCAN_HEADS_MAX } from "../../core/read/key-scan.ts";
 import { nodeRouting, type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
 import type { Ring } from "../../core/ring/ring.ts";
 import { sleep } from "../../io/time/real-timers.ts";
-import { ask, failureOf } from "../command-call.ts";
 import { CommandError, errorOf, localFailure } from "../protocol/errors.ts";
+import { ask, failureOf } from "./fan-out.ts";
 import type { Answer, CoreKeyspace, Waiter } from "./keyspace.ts";
 
 /** One page of a scan: its keys, and the cursor for the next page, which is 0 when the scan is complete. */

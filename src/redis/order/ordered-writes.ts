@@ -13,7 +13,7 @@ import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { monotonicMs } from "../../io/time/clock.ts";
 import { queueMicrotask } from "../../io/time/real-timers.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import { ask, askAll, failureOf } from "../command-call.ts";
+import { ask, askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Answer, Keyspace, Waiter } from "../keyspace/keyspace.ts";
 import type { CommandSpec } from "../protocol/command-table.ts";
 import { errorOf, isOutage, localFailure, notRunAfter } from "../protocol/errors.ts";

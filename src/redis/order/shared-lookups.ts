@@ -11,7 +11,8 @@
 
 import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Change } from "../../core/messages/values.ts";
-import { type Call, copyOf } from "../command-call.ts";
+import type { Call } from "../command-call.ts";
+import { copyOf } from "../keyspace/fan-out.ts";
 import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
 import type { RequestMetrics } from "../server-dependencies.ts";
 import type { ReplyBudget } from "./reply-budget.ts";

@@ -4,7 +4,7 @@
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { Call } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
-import { runHandler } from "../commands/transactions.ts";
+import { runHandler } from "../run-handler.ts";
 import { BATCH_MIN, isPlainWrite, type OrderedWrites } from "./ordered-writes.ts";
 import type { Runnable } from "./write-coalescing.ts";
 

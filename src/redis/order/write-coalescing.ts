@@ -11,10 +11,10 @@
 import { KeyView, type PendingWrite } from "../atomic/transaction-view.ts";
 import { Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
-import { runHandler, runOne } from "../commands/transactions.ts";
 import { isOutageReply, isUncertainReply } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
+import { runHandler, runOne } from "../run-handler.ts";
 import { isPlainWrite } from "./ordered-writes.ts";
 
 /** Fewer writes are stored one by one, so that each has its own keyspace notification. */

@@ -9,8 +9,8 @@ import { EditQueue } from "../../../src/redis/atomic/edit-queue.ts";
 import { runAtomically } from "../../../src/redis/atomic/group-commit.ts";
 import type { AtomicRun } from "../../../src/redis/atomic/optimistic-commit.ts";
 import { KeyView } from "../../../src/redis/atomic/transaction-view.ts";
-import { ask } from "../../../src/redis/command-call.ts";
 import type { Context } from "../../../src/redis/command-context.ts";
+import { ask } from "../../../src/redis/keyspace/fan-out.ts";
 import type { Keyspace, Waiter } from "../../../src/redis/keyspace/keyspace.ts";
 
 const NOW_MS = 1_000_000;
