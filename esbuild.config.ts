@@ -158,7 +158,7 @@ function writeOutput(path: string, text: string): void {
 
 const COMMAND_MAIN = "src/cli/main.ts";
 const SUPERVISOR_MAIN = "src/testing/supervisor-main.ts";
-const THREAD_MAIN = "src/redis/scripts/worker-main.ts";
+const THREAD_MAIN = "src/redis/script-worker/worker-main.ts";
 const HOST_MAIN = "src/hosting/host-main.ts";
 const LUA_BINARY = "wasmoon-lua5.1/dist/liblua5.1.wasm";
 

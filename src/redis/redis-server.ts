@@ -33,30 +33,30 @@ import type { Access } from "../io/links/link.ts";
 import { storedKeyOf } from "../io/long-redis-keys.ts";
 import { ignoreError } from "../io/network/ignore-socket-error.ts";
 import { clearTimeout, setImmediate, setTimeout, sleep } from "../io/time/real-timers.ts";
-import { EditQueue } from "./atomic/edit-queue.ts";
 import { SlotWatch } from "./caching/slot-subscriptions.ts";
 import { Tracker } from "./caching/tracking.ts";
-import { ClusterMap } from "./cluster-map.ts";
-import { newCounters, type Services } from "./command-context.ts";
-import { newCommandFinder } from "./command-registry.ts";
-import { CommandStatistics } from "./command-statistics.ts";
+import { newCounters, type Services } from "./calls/command-context.ts";
+import { CommandStatistics } from "./calls/command-statistics.ts";
+import { newCommandFinder } from "./commands/command-registry.ts";
 import { Connection, type ConnectionPorts } from "./connection/connection.ts";
 import { endSocket } from "./connection/graceful-close.ts";
 import { PushBacklog } from "./connection/push-backlog.ts";
+import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./contract/server-dependencies.ts";
+import { ClusterMap } from "./failover/cluster-map.ts";
 import { ReconnectPolicy } from "./failover/reconnect-policy.ts";
 import { Redirects } from "./failover/redirects.ts";
 import { StallCheck } from "./failover/stall-check.ts";
 import { Databases } from "./keyspace/databases.ts";
+import { EditQueue } from "./keyspace/edit-queue.ts";
 import { KeyScan } from "./keyspace/key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace/keyspace.ts";
-import { BatchPolicy } from "./order/ordered-writes.ts";
+import { BatchPolicy } from "./pipelining/ordered-writes.ts";
 import { KeyspaceNotifications } from "./pub-sub/keyspace-notifications.ts";
 import { PubSub } from "./pub-sub/pub-sub.ts";
 import { PubSubQueries } from "./pub-sub/pub-sub-queries.ts";
 import { ScriptCache } from "./scripts/script-cache.ts";
 import { ScriptLog } from "./scripts/script-log.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
-import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./server-dependencies.ts";
 
 /**
  * Maximum arguments per request, a quarter of Redis' limit. Large requests block the event loop: an MGET of a

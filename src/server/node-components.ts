@@ -11,7 +11,7 @@ import type { Store } from "../core/store/store.ts";
 import { ReadBarrier } from "../io/flow-control/read-barrier.ts";
 import { monotonicMs, readNow } from "../io/time/clock.ts";
 import { sleep } from "../io/time/real-timers.ts";
-import { REDIS_CLIENT_HANDLE } from "../redis/keyspace/internal-client-id.ts";
+import { REDIS_CLIENT_HANDLE } from "../redis/contract/internal-client-id.ts";
 import type { RedisServerHandle } from "../redis/redis-server.ts";
 import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
 import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";

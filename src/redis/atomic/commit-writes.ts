@@ -12,12 +12,12 @@ import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { isSameAttributes, withAttributes } from "../../core/shared/entry-attributes.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import type { Services } from "../command-context.ts";
+import type { Services } from "../calls/command-context.ts";
 import { ask } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type Attributed, storedContent } from "../keyspace/stored-content.ts";
+import type { KeyView, PendingWrite } from "../keyspace/transaction-view.ts";
 import { isOutage } from "../protocol/errors.ts";
-import type { KeyView, PendingWrite } from "./transaction-view.ts";
 
 /** Random names to try for a commit record that this node owns. A node outside the ring finds none. */
 const RECORD_NAMES_MAX = 1_000;

@@ -6,14 +6,14 @@
 
 import { monotonicMs } from "../../io/time/clock.ts";
 import { sleep } from "../../io/time/real-timers.ts";
-import type { Context } from "../command-context.ts";
+import type { Context } from "../calls/command-context.ts";
 import { ABANDONED, GuardedKeyspace, isAbandoned, withoutGuard } from "../failover/guarded-keyspace.ts";
 import { asMaybeApplied } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import type { KeyView } from "../keyspace/transaction-view.ts";
 import { GroupDelete } from "./group-delete.ts";
 import { release, reserve } from "./key-reservations.ts";
 import { type AtomicRun, attempt, type Outcome } from "./optimistic-commit.ts";
-import type { KeyView } from "./transaction-view.ts";
 
 /** Maximum attempts to commit a transaction or script that keeps conflicting with other writes. */
 const ROUNDS_MAX = 64;

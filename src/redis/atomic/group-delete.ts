@@ -12,8 +12,8 @@ import type { Failure } from "../../core/messages/replies.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { askAll, asMaybeApplied, failureOf, retryOnTimeout } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import type { KeyView, PendingWrite } from "../keyspace/transaction-view.ts";
 import { localFailure } from "../protocol/errors.ts";
-import type { KeyView, PendingWrite } from "./transaction-view.ts";
 
 /** Attempts at step 2. Each runs the whole script again, so there are fewer than for a small script. */
 const COMMITS_MAX = 5;

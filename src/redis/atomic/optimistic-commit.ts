@@ -19,16 +19,16 @@ import { TRANSACTIONS } from "../../core/messages/capabilities.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import { missNeedsTombstone } from "../../core/replica/restore-tombstones.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import type { Context, Services } from "../command-context.ts";
+import type { Context, Services } from "../calls/command-context.ts";
 import { withoutGuard } from "../failover/guarded-keyspace.ts";
 import { askAll } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import { KeyView, type PendingWrite } from "../keyspace/transaction-view.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { commitWrites, type Item, itemOf } from "./commit-writes.ts";
 import { confirmAbsence, deleteAbsent } from "./confirm-absence.ts";
 import { type GroupDelete, planGroupDelete } from "./group-delete.ts";
 import { commitRebasing } from "./index-rebase.ts";
-import { KeyView, type PendingWrite } from "./transaction-view.ts";
 
 /**
  * A read-only transaction is retried if a key changes while the transaction runs. After this many retries, it

@@ -16,10 +16,10 @@ import type { ChangedKey } from "../../core/messages/redis-server.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
 import { storedKeyOf } from "../../io/long-redis-keys.ts";
 import { clearTimeout, queueMicrotask, setTimeout } from "../../io/time/real-timers.ts";
-import { isSubscriber, type Session, type Tracking } from "../connection/session.ts";
 import type { Answer, CoreKeyspace, Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
 import { PushReply, type Reply } from "../protocol/reply.ts";
 import { byteText, keyBytes } from "../protocol/values.ts";
+import { isSubscriber, type Session, type Tracking } from "../session/session.ts";
 import type { SlotWatch } from "./slot-subscriptions.ts";
 import { READS_MAX, ReadTable } from "./tracking-table.ts";
 

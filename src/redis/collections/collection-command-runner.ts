@@ -22,8 +22,8 @@ import {
 } from "../../core/collections/selection.ts";
 import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { applyEdit, type CollectionLimits, excessOf } from "../../core/write/collection-edits.ts";
-import { type Call, callAll, forAll } from "../command-call.ts";
-import type { KeyHandler } from "../command-context.ts";
+import { type Call, callAll, forAll } from "../calls/command-call.ts";
+import type { KeyHandler } from "../calls/command-context.ts";
 import { failureOf } from "../keyspace/fan-out.ts";
 import type { Got, Waiter } from "../keyspace/keyspace.ts";
 import type { Attributed } from "../keyspace/stored-content.ts";

@@ -4,13 +4,13 @@
 import type { Failure } from "../../core/messages/replies.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
-import type { Call } from "../command-call.ts";
-import type { Context, Handler } from "../command-context.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Context, Handler } from "../calls/command-context.ts";
+import { runOne } from "../calls/run-handler.ts";
 import { ask, askAll, failureOf } from "../keyspace/fan-out.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { errorOf } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
-import { runOne } from "../run-handler.ts";
 import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
 import { type CollectionCommand, keyHandlerOf, type ReadCommand } from "./collection-command-runner.ts";
 import { checkSourceSizes } from "./source-size-limit.ts";

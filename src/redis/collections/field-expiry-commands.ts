@@ -5,7 +5,7 @@ import { Collection } from "../../core/collections/collection.ts";
 import { fieldPayload, NO_PAYLOAD } from "../../core/collections/collection-format.ts";
 import { byMembers } from "../../core/collections/selection.ts";
 import { setFieldExpiry } from "../../core/write/collection-edits.ts";
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { type ExpiryUnit, expiryUnit, instantOf } from "../protocol/expiry.ts";
 import { formatOf } from "../protocol/values.ts";

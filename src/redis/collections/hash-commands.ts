@@ -11,7 +11,7 @@ import {
   NO_PAYLOAD,
 } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
 import { CommandError, NOT_A_FLOAT, wrongArity } from "../protocol/errors.ts";
 import { addDecimals, formatDecimal, isInt64, parseDecimal, parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, OK } from "../protocol/reply.ts";

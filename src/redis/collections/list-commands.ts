@@ -3,7 +3,7 @@
 import type { Collection } from "../../core/collections/collection.ts";
 import { NO_PAYLOAD } from "../../core/collections/collection-format.ts";
 import { byRanks, ranksBetween, type Selection } from "../../core/collections/selection.ts";
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { NULL_ARRAY, OK, type Reply } from "../protocol/reply.ts";

@@ -4,7 +4,7 @@
 import { Collection } from "../../core/collections/collection.ts";
 import { compareBytes, NO_PAYLOAD, scorePayload } from "../../core/collections/collection-format.ts";
 import { ranksBetween } from "../../core/collections/selection.ts";
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { SetReply } from "../protocol/reply.ts";

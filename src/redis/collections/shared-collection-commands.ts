@@ -12,7 +12,7 @@ import {
   type Selection,
   selectionOf,
 } from "../../core/collections/selection.ts";
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
 import { CommandError, replyToError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";

@@ -4,7 +4,7 @@
 import type { Collection } from "../../core/collections/collection.ts";
 import { type MemberRecord, NO_PAYLOAD, scorePayload } from "../../core/collections/collection-format.ts";
 import { byMembers, ranksBetween } from "../../core/collections/selection.ts";
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../protocol/errors.ts";
 import { NULL_ARRAY, PairsReply, type Reply } from "../protocol/reply.ts";
 import { requireScore, scoreReply } from "../protocol/scores.ts";

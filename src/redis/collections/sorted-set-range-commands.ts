@@ -2,7 +2,7 @@
 
 import { type MemberRecord, NO_PAYLOAD } from "../../core/collections/collection-format.ts";
 import { boundOf, byRanks, type Selection, select, selectionOf } from "../../core/collections/selection.ts";
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseScoreBound } from "../protocol/scores.ts";
 import {

@@ -3,8 +3,8 @@
 
 import { type Header, headerOf } from "../../core/collections/collection-format.ts";
 import { OUTLINE } from "../../core/collections/selection.ts";
-import type { Call } from "../command-call.ts";
-import type { Services } from "../command-context.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Services } from "../calls/command-context.ts";
 import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Answer } from "../keyspace/keyspace.ts";
 import { keyIndexes } from "../protocol/command-table.ts";

@@ -2,8 +2,8 @@
 // first, and LCS (longest common subsequence).
 
 import type { GetReply } from "../../core/messages/replies.ts";
-import { type Call, callAll } from "../command-call.ts";
-import type { KeyHandler } from "../command-context.ts";
+import { type Call, callAll } from "../calls/command-call.ts";
+import type { KeyHandler } from "../calls/command-context.ts";
 import type { Waiter } from "../keyspace/keyspace.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";

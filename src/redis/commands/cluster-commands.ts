@@ -2,9 +2,9 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
-import { type MapNode, nodeIdOf } from "../cluster-map.ts";
-import type { Call } from "../command-call.ts";
-import type { Context, Handler } from "../command-context.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Context, Handler } from "../calls/command-context.ts";
+import { type MapNode, nodeIdOf } from "../failover/cluster-map.ts";
 import { CommandError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, type Reply, VerbatimReply } from "../protocol/reply.ts";

@@ -1,13 +1,13 @@
 // Connection management commands: HELLO, AUTH, CLIENT, PING, SELECT, RESET and others.
 
 import { OPEN_ACCESS } from "../../io/links/link.ts";
-import type { Call } from "../command-call.ts";
-import type { Context, Handler } from "../command-context.ts";
-import { endTransaction, isSubscriber, type Session, subscriptionCount } from "../connection/session.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Context, Handler } from "../calls/command-context.ts";
 import { CommandError, SYNTAX_ERROR, selectError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, OK, PONG, PushReply, type Reply, Simple, VerbatimReply } from "../protocol/reply.ts";
 import { REDIS_VERSION } from "../protocol/version.ts";
+import { endTransaction, isSubscriber, type Session, subscriptionCount } from "../session/session.ts";
 import { caching, redirection, tracking, trackingFlags, trackingInfo } from "./tracking-commands.ts";
 
 /** The user name that Redis assumes when AUTH is given only a password. */

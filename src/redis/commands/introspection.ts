@@ -1,8 +1,8 @@
 // Command introspection: COMMAND with its subcommands, and the HELP subcommands. All replies are derived from
 // the command table.
 
-import type { Call } from "../command-call.ts";
-import type { Handler } from "../command-context.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Handler } from "../calls/command-context.ts";
 import {
   COMMANDS,
   type CommandSpec,

@@ -1,15 +1,15 @@
 // The Pub/Sub commands. (Un)subscribe confirmations are push messages, one per channel, in order.
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
-import type { Call } from "../command-call.ts";
-import type { Context, Handler } from "../command-context.ts";
-import { type Session, subscriptionCount } from "../connection/session.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Context, Handler } from "../calls/command-context.ts";
 import { CommandError } from "../protocol/errors.ts";
 import { checkPattern } from "../protocol/glob.ts";
+import { isNotificationChannel, isNotificationPattern } from "../protocol/notification-channels.ts";
 import { ManyReplies, PushReply, type Reply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
-import { isNotificationChannel, isNotificationPattern } from "../pub-sub/notification-channels.ts";
 import { channelBytes, channelText, PATTERNS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../pub-sub/pub-sub.ts";
+import { type Session, subscriptionCount } from "../session/session.ts";
 
 /**
  * For each subscribe command: the `PubSub` method that it calls, and a function that tells whether a channel

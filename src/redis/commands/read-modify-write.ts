@@ -7,8 +7,8 @@
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Entry } from "../../core/messages/values.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
-import type { Call } from "../command-call.ts";
-import type { Context, KeyHandler } from "../command-context.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Context, KeyHandler } from "../calls/command-context.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { errorOf, replyToError } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";

@@ -2,8 +2,8 @@
 
 import { hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
 import { clientKeyOf } from "../../base/keys/redis-key-encoding.ts";
-import type { Call } from "../command-call.ts";
-import type { Handler } from "../command-context.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Handler } from "../calls/command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf, globPrefix } from "../protocol/glob.ts";
 import { ErrorReply } from "../protocol/reply.ts";

@@ -2,16 +2,16 @@
 // that it only deletes. A run reports what it lacked (`scripts/worker-messages.ts`), and is then repeated.
 
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import type { KeyView } from "../atomic/transaction-view.ts";
-import type { Context } from "../command-context.ts";
+import type { Context } from "../calls/command-context.ts";
+import { runOne } from "../calls/run-handler.ts";
 import { askAll, failureOf, retryOnTimeout } from "../keyspace/fan-out.ts";
 import type { Answer, Got, Waiter } from "../keyspace/keyspace.ts";
+import type { KeyView } from "../keyspace/transaction-view.ts";
 import { specOf } from "../protocol/command-table.ts";
 import { errorOf, localFailure } from "../protocol/errors.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
-import { runOne } from "../run-handler.ts";
 import { type KeyPage, type Listing, listingKey, type Missing } from "../scripts/worker-messages.ts";
 import { COUNT_MAX, LISTING_COMMANDS } from "./scan-commands.ts";
 

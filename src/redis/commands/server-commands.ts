@@ -2,8 +2,8 @@
 
 import { mayUse } from "../../base/connection/acl-grants.ts";
 import { DATABASE_COUNT } from "../../base/keys/redis-key-encoding.ts";
-import { type Context, type Handler, newCounters, type Services } from "../command-context.ts";
-import { SLOW_ENTRIES_MAX } from "../command-statistics.ts";
+import { type Context, type Handler, newCounters, type Services } from "../calls/command-context.ts";
+import { SLOW_ENTRIES_MAX } from "../calls/command-statistics.ts";
 import { keyCountsOf } from "../keyspace/local-key-counts.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";

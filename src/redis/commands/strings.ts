@@ -3,8 +3,8 @@
 
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
-import { type Call, callAll, forAll } from "../command-call.ts";
-import type { KeyHandler } from "../command-context.ts";
+import { type Call, callAll, forAll } from "../calls/command-call.ts";
+import type { KeyHandler } from "../calls/command-context.ts";
 import { failureOf } from "../keyspace/fan-out.ts";
 import type { Answer, Waiter } from "../keyspace/keyspace.ts";
 import {

@@ -2,12 +2,12 @@
 // Options, checks and error texts follow Redis 7.0.
 
 import { PREFIXES_MAX } from "../caching/tracking.ts";
-import type { Call } from "../command-call.ts";
-import type { Context } from "../command-context.ts";
-import type { Session, Tracking } from "../connection/session.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { Context } from "../calls/command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern } from "../protocol/glob.ts";
 import { MapReply, OK, type Reply, SetReply } from "../protocol/reply.ts";
+import type { Session, Tracking } from "../session/session.ts";
 
 interface Options {
   isBroadcast: boolean;

@@ -14,13 +14,13 @@ import { readNow } from "../../io/time/clock.ts";
 import { setImmediate } from "../../io/time/real-timers.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { canWriteSeveral, versionsOf } from "../atomic/optimistic-commit.ts";
-import type { Context, Handler } from "../command-context.ts";
-import { endTransaction, type Queued } from "../connection/session.ts";
+import type { Context, Handler } from "../calls/command-context.ts";
+import { runOne } from "../calls/run-handler.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
-import { runOne } from "../run-handler.ts";
+import { endTransaction, type Queued } from "../session/session.ts";
 
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
 const BLOCKING_MS_MAX = 5;

@@ -1,9 +1,9 @@
 // Turns a connection's parsed requests into calls, according to the state of its session: checks each one,
 // queues it inside MULTI, and chooses its keyspace and its claim in the order.
 
-import { Call, type CallListener } from "../command-call.ts";
-import type { Handler, Services } from "../command-context.ts";
-import type { Command } from "../command-registry.ts";
+import { Call, type CallListener } from "../calls/command-call.ts";
+import type { Handler, Services } from "../calls/command-context.ts";
+import type { Command } from "../commands/command-registry.ts";
 import type { GuardedKeyspace } from "../failover/guarded-keyspace.ts";
 import type { Redirects } from "../failover/redirects.ts";
 import { STARTED_AT_ONCE } from "../keyspace/fan-out.ts";
@@ -16,16 +16,16 @@ import {
   transactionClaim,
 } from "../order/command-claims.ts";
 import type { Claim } from "../order/command-order.ts";
-import { isPlainWrite } from "../order/ordered-writes.ts";
-import type { Runnable } from "../order/write-coalescing.ts";
+import { isPlainWrite } from "../pipelining/ordered-writes.ts";
+import type { Runnable } from "../pipelining/write-coalescing.ts";
 import { type CommandSpec, fitsArity, isOnData } from "../protocol/command-table.ts";
 import { inNoDatabase, NOT_AN_INTEGER, selectError, unknownCommand, wrongArity } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, QUEUED, type Reply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
 import type { RequestLimits } from "../protocol/request-parser.ts";
-import { checkAccess } from "./authorization.ts";
-import { isSubscriber, type Session, takeTransaction } from "./session.ts";
+import { checkAccess } from "../session/authorization.ts";
+import { isSubscriber, type Session, takeTransaction } from "../session/session.ts";
 
 /** Limits on the number and total size of the commands queued between MULTI and EXEC. */
 const QUEUE_MAX = 131_072;

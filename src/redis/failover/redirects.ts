@@ -10,10 +10,10 @@
 import { slotOfBytes } from "../../base/hashing/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
-import type { ClusterMap } from "../cluster-map.ts";
 import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
+import type { ClusterMap } from "./cluster-map.ts";
 
 export class Redirects {
   readonly #view: ClusterView;

@@ -3,7 +3,7 @@
 import type { Failure } from "../../core/messages/replies.ts";
 import { fastMonotonicMs } from "../../io/time/clock.ts";
 import { setImmediate } from "../../io/time/real-timers.ts";
-import { ReadWindow } from "../order/concurrency-window.ts";
+import { ReadWindow } from "./concurrency-window.ts";
 import type { Answer, Waiter } from "./keyspace.ts";
 
 /** Limit on the in-flight key operations of one request. A node also limits the total over all clients. */

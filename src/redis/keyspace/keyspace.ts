@@ -38,11 +38,11 @@ import { HEAD } from "../../core/store/value-head.ts";
 import { PREPARE_MS_MAX } from "../../core/transactions/commit-coordinator.ts";
 import { isLongKey, storedChangeOf, storedKeyOf } from "../../io/long-redis-keys.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
-import type { CollectionDrafts } from "../atomic/collection-drafts.ts";
+import { REDIS_CLIENT_HANDLE } from "../contract/internal-client-id.ts";
+import type { RequestMetrics } from "../contract/server-dependencies.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "../protocol/values.ts";
-import type { RequestMetrics } from "../server-dependencies.ts";
-import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
+import type { CollectionDrafts } from "./collection-drafts.ts";
 import { type Attributed, storedContent } from "./stored-content.ts";
 
 /** A read's result. It has no attributes if the read wanted only the value or its existence. */

@@ -9,10 +9,10 @@
 //
 // A key without a hash tag is its own tag. Lanes ignore databases, because MOVE and COPY cross them.
 
-import type { Queued, QueuedTransaction } from "../connection/session.ts";
 import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
 import type { Request } from "../protocol/request.ts";
 import type { ScriptCache } from "../scripts/script-cache.ts";
+import type { Queued, QueuedTransaction } from "../session/session.ts";
 import type { Claim } from "./command-order.ts";
 
 export const ALONE: Claim = { kind: "alone" };

@@ -6,7 +6,7 @@ import { type CollectionKind, collectionKindOf } from "../../core/collections/co
 import type { FeedItem } from "../../core/messages/subscriptions.ts";
 import { bareValue } from "../../core/shared/entry-metadata.ts";
 import { longKeyIn } from "../../io/long-redis-keys.ts";
-import type { NotificationFlags } from "./notification-channels.ts";
+import type { NotificationFlags } from "../protocol/notification-channels.ts";
 
 /** The name of an event in Redis, and the flag of `notify-keyspace-events` that enables it. */
 type RedisEvent = readonly [name: string, flag: string];

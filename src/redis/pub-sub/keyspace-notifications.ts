@@ -23,11 +23,11 @@ import {
   setInterval,
   setTimeout,
 } from "../../io/time/real-timers.ts";
-import type { Session } from "../connection/session.ts";
 import { CommandError } from "../protocol/errors.ts";
+import { GAP_CHANNEL, NotificationFlags } from "../protocol/notification-channels.ts";
 import { unescapedKey } from "../protocol/values.ts";
+import type { Session } from "../session/session.ts";
 import { notificationOf } from "./key-change-to-notification.ts";
-import { GAP_CHANNEL, NotificationFlags } from "./notification-channels.ts";
 import type { PubSub } from "./pub-sub.ts";
 
 /**

@@ -7,11 +7,11 @@
 
 import type { Subscribers } from "../../core/feeds/pub-sub-channels.ts";
 import type { Publish, ShardPublish } from "../../core/messages/redis-server.ts";
-import type { Session } from "../connection/session.ts";
 import { type Glob, globOf } from "../protocol/glob.ts";
+import { isNotificationChannel, isNotificationPattern } from "../protocol/notification-channels.ts";
 import { PushReply } from "../protocol/reply.ts";
 import { byteText } from "../protocol/values.ts";
-import { isNotificationChannel, isNotificationPattern } from "./notification-channels.ts";
+import type { Session } from "../session/session.ts";
 
 /** Limit on the channel and pattern subscriptions of one connection; more are refused. */
 export const SUBSCRIPTIONS_MAX = 10_000;

@@ -1,6 +1,6 @@
 // Passes the messages of `redis.log` to the node's log, at a bounded rate: any client can run a script.
 
-import type { Logger } from "../server-dependencies.ts";
+import type { Logger } from "../contract/server-dependencies.ts";
 import type { Logged } from "./worker-messages.ts";
 
 /** Rate limit: maximum `redis.log` lines per `PERIOD_MS`, for all scripts. Excess lines are only counted. */

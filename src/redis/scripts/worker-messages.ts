@@ -3,8 +3,8 @@
 // discarded. The main thread then fetches that entry, and runs the script again.
 
 import type { Access } from "../../io/links/link.ts";
-import type { PendingWrite } from "../atomic/transaction-view.ts";
 import type { Got } from "../keyspace/keyspace.ts";
+import type { PendingWrite } from "../keyspace/transaction-view.ts";
 import type { Protocol } from "../protocol/reply.ts";
 
 /** Indexes in the `Int32Array` that the thread writes and the main thread reads. */

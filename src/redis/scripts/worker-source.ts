@@ -3,7 +3,7 @@
 
 /** Returns the CommonJS source that the script worker thread evaluates at startup. */
 export function threadProgram(): string {
-  const file = JSON.stringify(import.meta.url.replace("worker-source", "worker-main"));
+  const file = JSON.stringify(import.meta.url.replace("scripts/worker-source", "script-worker/worker-main"));
   const run = `import(${file})`;
   // Node 20 needs the TypeScript loader registered in each thread.
   return file.endsWith('.ts"') ? `import("tsx/esm/api").then((tsx) => { tsx.register(); ${run}; })` : run;

@@ -5,7 +5,7 @@
 import type { ClientReply, CommandReply } from "../../core/messages/replies.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import { readNow } from "../../io/time/clock.ts";
-import { REDIS_CLIENT_HANDLE } from "../../redis/keyspace/internal-client-id.ts";
+import { REDIS_CLIENT_HANDLE } from "../../redis/contract/internal-client-id.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import { DASHBOARD_HANDLE } from "../dashboard/key-lookup.ts";

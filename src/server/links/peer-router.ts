@@ -9,7 +9,7 @@ import type { PollRequest } from "../../core/messages/subscriptions.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import type { Input } from "../../core/state-machine.ts";
 import type { MemberStatus } from "../../core/status.ts";
-import { REDIS_CLIENT_HANDLE } from "../../redis/keyspace/internal-client-id.ts";
+import { REDIS_CLIENT_HANDLE } from "../../redis/contract/internal-client-id.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import { BUILD } from "../observability/build-version.ts";

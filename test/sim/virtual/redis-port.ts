@@ -6,7 +6,7 @@ import type { Server, Socket } from "node:net";
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { Input } from "../../../src/core/state-machine.ts";
-import { REDIS_CLIENT_HANDLE } from "../../../src/redis/keyspace/internal-client-id.ts";
+import { REDIS_CLIENT_HANDLE } from "../../../src/redis/contract/internal-client-id.ts";
 import { RedisServerHandle } from "../../../src/redis/redis-server.ts";
 import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";
 import { resolveNodeOptions } from "../../../src/server/options.ts";

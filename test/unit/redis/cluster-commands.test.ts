@@ -3,10 +3,10 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { ClusterMap, nodeIdOf } from "../../../src/redis/cluster-map.ts";
-import type { Call } from "../../../src/redis/command-call.ts";
-import type { Context } from "../../../src/redis/command-context.ts";
+import type { Call } from "../../../src/redis/calls/command-call.ts";
+import type { Context } from "../../../src/redis/calls/command-context.ts";
 import { CLUSTER_COMMANDS } from "../../../src/redis/commands/cluster-commands.ts";
+import { ClusterMap, nodeIdOf } from "../../../src/redis/failover/cluster-map.ts";
 import { type Reply, ReplyWriter } from "../../../src/redis/protocol/reply.ts";
 
 const hashes = await loadHashes();

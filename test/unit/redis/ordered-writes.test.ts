@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Change } from "../../../src/core/messages/values.ts";
 import type { Answer, Keyspace, Waiter } from "../../../src/redis/keyspace/keyspace.ts";
-import { BatchPolicy, OrderedWrites } from "../../../src/redis/order/ordered-writes.ts";
+import { BatchPolicy, OrderedWrites } from "../../../src/redis/pipelining/ordered-writes.ts";
 import { localFailure } from "../../../src/redis/protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "../../../src/redis/protocol/values.ts";
 

@@ -7,7 +7,7 @@ import type { MemberId, Slot } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { ClusterMap } from "../../../src/redis/cluster-map.ts";
+import { ClusterMap } from "../../../src/redis/failover/cluster-map.ts";
 import { COMMANDS, fitsArity, keyIndexes } from "../../../src/redis/protocol/command-table.ts";
 import { globPrefix, matchesGlob } from "../../../src/redis/protocol/glob.ts";
 import {

@@ -5,7 +5,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { ClusterMap } from "../../../src/redis/cluster-map.ts";
+import { ClusterMap } from "../../../src/redis/failover/cluster-map.ts";
 import { Redirects } from "../../../src/redis/failover/redirects.ts";
 import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
 import { Request } from "../../../src/redis/protocol/request.ts";

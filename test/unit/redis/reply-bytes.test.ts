@@ -1,8 +1,8 @@
 // Tests the limit on reply size: the size that `bytesOf` computes, and rejection while a reply is built.
 
 import { expect, test } from "vitest";
-import type { Call } from "../../../src/redis/command-call.ts";
-import type { Context } from "../../../src/redis/command-context.ts";
+import type { Call } from "../../../src/redis/calls/command-call.ts";
+import type { Context } from "../../../src/redis/calls/command-context.ts";
 import { PUB_SUB_COMMANDS } from "../../../src/redis/commands/pub-sub-commands.ts";
 import { LISTING_COMMANDS } from "../../../src/redis/commands/scan-commands.ts";
 import {

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { type Cache, connect } from "../../../../src/index.ts";
-import { GAP_CHANNEL } from "../../../../src/redis/pub-sub/notification-channels.ts";
+import { GAP_CHANNEL } from "../../../../src/redis/protocol/notification-channels.ts";
 import type { NodeOptions } from "../../../../src/server/options.ts";
 import { userEntry } from "../../../../src/server/security/users.ts";
 import type { RawRedis } from "../../../support/raw-redis.ts";

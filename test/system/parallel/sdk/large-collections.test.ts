@@ -10,9 +10,9 @@ import { Collection } from "../../../../src/core/collections/collection.ts";
 import { PaxosAcceptor } from "../../../../src/core/replica/paxos-acceptor.ts";
 import { RecordTable } from "../../../../src/core/store/record-table.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../../../src/index.ts";
-import { EditQueue } from "../../../../src/redis/atomic/edit-queue.ts";
-import { KeyView } from "../../../../src/redis/atomic/transaction-view.ts";
 import { Connection } from "../../../../src/redis/connection/connection.ts";
+import { EditQueue } from "../../../../src/redis/keyspace/edit-queue.ts";
+import { KeyView } from "../../../../src/redis/keyspace/transaction-view.ts";
 import type { RawRedis } from "../../../support/raw-redis.ts";
 import {
   closeDialled,

@@ -12,10 +12,10 @@ import {
   SetReply,
   Simple,
 } from "../protocol/reply.ts";
-import { toInt64 } from "./lua/c-integers.ts";
-import { LUA_NULL, type LuaTable, type LuaValue, TOO_DEEP } from "./lua/lua.ts";
-import { formatNumber } from "./lua/number-format.ts";
-import { bigNumberLine, errorLine, statusLine, untilZero } from "./status-and-error-replies.ts";
+import { toInt64 } from "../scripts/lua/c-integers.ts";
+import { LUA_NULL, type LuaTable, type LuaValue, TOO_DEEP } from "../scripts/lua/lua.ts";
+import { formatNumber } from "../scripts/lua/number-format.ts";
+import { bigNumberLine, errorLine, statusLine, untilZero } from "../scripts/status-and-error-replies.ts";
 
 /** Builds the Lua table `{err = text}`, by which a command reports an error to a script. */
 export function errorTable(text: string): LuaValue {

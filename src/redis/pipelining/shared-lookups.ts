@@ -11,10 +11,10 @@
 
 import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Change } from "../../core/messages/values.ts";
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
+import type { RequestMetrics } from "../contract/server-dependencies.ts";
 import { copyOf } from "../keyspace/fan-out.ts";
 import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
-import type { RequestMetrics } from "../server-dependencies.ts";
 import type { ReplyBudget } from "./reply-budget.ts";
 
 /** Lookups in one round of a key. Each may return a large part of the entry. */

@@ -3,7 +3,7 @@
 //
 // Beyond the budget only the oldest request goes on, because all other replies wait for its own.
 
-import type { Call } from "../command-call.ts";
+import type { Call } from "../calls/command-call.ts";
 
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
 

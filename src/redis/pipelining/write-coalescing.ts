@@ -8,13 +8,13 @@
 //   quota. If the cluster accepts these, it would accept the others. Watchers thus also hear of a key that is
 //   absent before and after.
 
-import { KeyView, type PendingWrite } from "../atomic/transaction-view.ts";
-import { Call } from "../command-call.ts";
-import type { Context, Handler } from "../command-context.ts";
+import { Call } from "../calls/command-call.ts";
+import type { Context, Handler } from "../calls/command-context.ts";
+import { runHandler, runOne } from "../calls/run-handler.ts";
+import { KeyView, type PendingWrite } from "../keyspace/transaction-view.ts";
 import { isOutageReply, isUncertainReply } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
-import { runHandler, runOne } from "../run-handler.ts";
 import { isPlainWrite } from "./ordered-writes.ts";
 
 /** Fewer writes are stored one by one, so that each has its own keyspace notification. */

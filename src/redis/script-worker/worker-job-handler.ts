@@ -3,21 +3,27 @@
 import { createHash } from "node:crypto";
 import { ReplyWriter } from "../protocol/reply.ts";
 import { REDIS_VERSION } from "../protocol/version.ts";
+import {
+  killedAt,
+  LOGGED_BYTES_MAX,
+  LOGGED_MAX,
+  SCRIPT_BYTES_MAX,
+  SCRIPT_STEPS_MAX,
+} from "../scripts/limits.ts";
+import { BIT } from "../scripts/lua/bit-library.ts";
+import { WIDE_INTEGERS } from "../scripts/lua/int64-wrappers.ts";
+import { fromJson, toJson } from "../scripts/lua/json.ts";
+import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue } from "../scripts/lua/lua.ts";
+import { type Libraries, LuaBroken } from "../scripts/lua/lua-stack.ts";
+import { unpackAll, unpackLimit, unpackOne } from "../scripts/lua/msgpack-decoder.ts";
+import { packMessages } from "../scripts/lua/msgpack-encoder.ts";
+import { formatNumber } from "../scripts/lua/number-format.ts";
+import { STRUCT } from "../scripts/lua/struct-library.ts";
+import { untilZero } from "../scripts/status-and-error-replies.ts";
+import { type Logged, PROGRESS, type ScriptJob, type ScriptResult } from "../scripts/worker-messages.ts";
 import { errorTable } from "./conversions.ts";
-import { killedAt, LOGGED_BYTES_MAX, LOGGED_MAX, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./limits.ts";
-import { BIT } from "./lua/bit-library.ts";
-import { WIDE_INTEGERS } from "./lua/int64-wrappers.ts";
-import { fromJson, toJson } from "./lua/json.ts";
-import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue } from "./lua/lua.ts";
-import { type Libraries, LuaBroken } from "./lua/lua-stack.ts";
-import { unpackAll, unpackLimit, unpackOne } from "./lua/msgpack-decoder.ts";
-import { packMessages } from "./lua/msgpack-encoder.ts";
-import { formatNumber } from "./lua/number-format.ts";
-import { STRUCT } from "./lua/struct-library.ts";
 import { RedisCallExecutor } from "./redis-call-executor.ts";
 import { BOOT } from "./sandbox.ts";
-import { untilZero } from "./status-and-error-replies.ts";
-import { type Logged, PROGRESS, type ScriptJob, type ScriptResult } from "./worker-messages.ts";
 
 /** A Lua VM whose memory has grown beyond this is replaced, because WebAssembly memory never shrinks. */
 const VM_BYTES_MAX = 32 * 1024 * 1024;

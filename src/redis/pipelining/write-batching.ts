@@ -2,9 +2,9 @@
 // run of them takes the default mode's path, which commits them together (`ordered-writes.ts`).
 
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import { Call } from "../command-call.ts";
-import type { Context } from "../command-context.ts";
-import { runHandler } from "../run-handler.ts";
+import { Call } from "../calls/command-call.ts";
+import type { Context } from "../calls/command-context.ts";
+import { runHandler } from "../calls/run-handler.ts";
 import { BATCH_MIN, isPlainWrite, type OrderedWrites } from "./ordered-writes.ts";
 import type { Runnable } from "./write-coalescing.ts";
 

@@ -2,10 +2,10 @@
 // this folder, so nothing here imports `src/server`.
 
 import type { Server } from "node:net";
-import type { ErrorCode } from "../base/errors.ts";
-import type { MetricLabel } from "../core/requests/request-kinds.ts";
-import type { ConnectionLimit } from "../io/flow-control/connection-limits.ts";
-import type { Access } from "../io/links/link.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import type { MetricLabel } from "../../core/requests/request-kinds.ts";
+import type { ConnectionLimit } from "../../io/flow-control/connection-limits.ts";
+import type { Access } from "../../io/links/link.ts";
 
 export interface Credentials {
   /** Whether connections must authenticate. */

@@ -2,8 +2,8 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { fastMonotonicMs } from "../../io/time/clock.ts";
+import type { ScriptJob, ScriptResult } from "../scripts/worker-messages.ts";
 import { WorkerJobHandler } from "./worker-job-handler.ts";
-import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 
 /** Results wait this long for the rest of their batch, so that a later script is not charged for them. */
 const HELD_MS_MAX = 2;

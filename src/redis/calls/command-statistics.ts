@@ -1,12 +1,12 @@
 // Per-command counters for INFO commandstats, and the log of slow commands for SLOWLOG. A command's time
 // runs from its start to its result, so it includes waiting for other nodes.
 
-import { type Grants, mayUseAllKeys, mayUseKey, PREFIX_BYTES_MAX } from "../base/connection/acl-grants.ts";
+import { type Grants, mayUseAllKeys, mayUseKey, PREFIX_BYTES_MAX } from "../../base/connection/acl-grants.ts";
+import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
+import { ErrorReply, RawReply, type Reply } from "../protocol/reply.ts";
+import type { Request } from "../protocol/request.ts";
+import type { Session } from "../session/session.ts";
 import type { Call } from "./command-call.ts";
-import type { Session } from "./connection/session.ts";
-import { type CommandSpec, keyIndexes } from "./protocol/command-table.ts";
-import { ErrorReply, RawReply, type Reply } from "./protocol/reply.ts";
-import type { Request } from "./protocol/request.ts";
 
 /** The largest `slowlog-max-len`. An entry takes up to 20 KiB. */
 export const SLOW_ENTRIES_MAX = 1_024;

@@ -1,17 +1,17 @@
 // One in-flight request of a Redis client: its arguments, its keys and, once it has ended, its reply. The
 // call also serves as the callback object (`Waiter`) for its own read, which saves an allocation per GET.
 
-import type { GetReply } from "../core/messages/replies.ts";
-import type { Change } from "../core/messages/values.ts";
-import type { QueuedTransaction } from "./connection/session.ts";
-import { FanOut, failureOf } from "./keyspace/fan-out.ts";
-import type { Answer, Keyspace, Waiter, Wanted } from "./keyspace/keyspace.ts";
-import type { Ticket } from "./order/command-order.ts";
-import { type CommandSpec, isWrite } from "./protocol/command-table.ts";
-import { CommandError, errorOf, replyToError } from "./protocol/errors.ts";
-import { requireInt64 } from "./protocol/numbers.ts";
-import { ErrorReply, type Reply } from "./protocol/reply.ts";
-import type { Request } from "./protocol/request.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Change } from "../../core/messages/values.ts";
+import { FanOut, failureOf } from "../keyspace/fan-out.ts";
+import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
+import type { Ticket } from "../order/command-order.ts";
+import { type CommandSpec, isWrite } from "../protocol/command-table.ts";
+import { CommandError, errorOf, replyToError } from "../protocol/errors.ts";
+import { requireInt64 } from "../protocol/numbers.ts";
+import { ErrorReply, type Reply } from "../protocol/reply.ts";
+import type { Request } from "../protocol/request.ts";
+import type { QueuedTransaction } from "../session/session.ts";
 
 export interface CallListener {
   /** Called once, when the call has its reply. */

@@ -1,21 +1,21 @@
 // Pairs every command specification with its handler, and finds a request's command.
 
-import { COLLECTION_COMMANDS } from "./collections/collection-command-registry.ts";
-import { COLLECTION_HANDLERS } from "./collections/collection-handlers.ts";
-import type { Handler } from "./command-context.ts";
-import { BIT_COMMANDS } from "./commands/bit-commands.ts";
-import { CLUSTER_COMMANDS } from "./commands/cluster-commands.ts";
-import { CONNECTION_COMMANDS } from "./commands/connection-commands.ts";
-import { INTROSPECTION } from "./commands/introspection.ts";
-import { KEY_COMMANDS } from "./commands/keys.ts";
-import { PUB_SUB_COMMANDS } from "./commands/pub-sub-commands.ts";
-import { LISTING_COMMANDS } from "./commands/scan-commands.ts";
-import { SCRIPT_COMMANDS } from "./commands/scripts.ts";
-import { SERVER_COMMANDS } from "./commands/server-commands.ts";
-import { STRING_COMMANDS } from "./commands/strings.ts";
-import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./commands/transactions.ts";
-import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
-import { hashOfName, type Request } from "./protocol/request.ts";
+import type { Handler } from "../calls/command-context.ts";
+import { COLLECTION_COMMANDS } from "../collections/collection-command-registry.ts";
+import { COLLECTION_HANDLERS } from "../collections/collection-handlers.ts";
+import { COMMANDS, type CommandSpec } from "../protocol/command-table.ts";
+import { hashOfName, type Request } from "../protocol/request.ts";
+import { BIT_COMMANDS } from "./bit-commands.ts";
+import { CLUSTER_COMMANDS } from "./cluster-commands.ts";
+import { CONNECTION_COMMANDS } from "./connection-commands.ts";
+import { INTROSPECTION } from "./introspection.ts";
+import { KEY_COMMANDS } from "./keys.ts";
+import { PUB_SUB_COMMANDS } from "./pub-sub-commands.ts";
+import { LISTING_COMMANDS } from "./scan-commands.ts";
+import { SCRIPT_COMMANDS } from "./scripts.ts";
+import { SERVER_COMMANDS } from "./server-commands.ts";
+import { STRING_COMMANDS } from "./strings.ts";
+import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./transactions.ts";
 
 /** A command's specification together with its handler. */
 export interface Command {

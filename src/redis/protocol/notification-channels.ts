@@ -1,7 +1,7 @@
 // The channel names of keyspace notifications, and the setting `notify-keyspace-events` that selects them.
 
-import { CommandError } from "../protocol/errors.ts";
-import { globPrefix } from "../protocol/glob.ts";
+import { CommandError } from "./errors.ts";
+import { globPrefix } from "./glob.ts";
 
 /** The channel on which subscribers get an empty message when keyspace notifications may have been lost. */
 export const GAP_CHANNEL = "__ringhold__:gap";

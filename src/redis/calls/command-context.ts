@@ -1,24 +1,24 @@
 // The context of a command handler: the session of its connection, and the Redis server's services.
 
-import type { NodeStatus } from "../core/status.ts";
-import type { Store } from "../core/store/store.ts";
-import type { Access } from "../io/links/link.ts";
-import type { EditQueue } from "./atomic/edit-queue.ts";
-import type { Tracker } from "./caching/tracking.ts";
-import type { ClusterMap } from "./cluster-map.ts";
+import type { NodeStatus } from "../../core/status.ts";
+import type { Store } from "../../core/store/store.ts";
+import type { Access } from "../../io/links/link.ts";
+import type { Tracker } from "../caching/tracking.ts";
+import type { ClusterMap } from "../failover/cluster-map.ts";
+import type { Databases } from "../keyspace/databases.ts";
+import type { EditQueue } from "../keyspace/edit-queue.ts";
+import type { KeyScan } from "../keyspace/key-scan.ts";
+import type { CoreKeyspace } from "../keyspace/keyspace.ts";
+import type { Reply } from "../protocol/reply.ts";
+import type { KeyspaceNotifications } from "../pub-sub/keyspace-notifications.ts";
+import type { PubSub } from "../pub-sub/pub-sub.ts";
+import type { PubSubQueries } from "../pub-sub/pub-sub-queries.ts";
+import type { ScriptCache } from "../scripts/script-cache.ts";
+import type { ScriptLog } from "../scripts/script-log.ts";
+import type { ScriptRunner } from "../scripts/script-runner.ts";
+import type { Session } from "../session/session.ts";
 import type { Call } from "./command-call.ts";
 import type { CommandStatistics } from "./command-statistics.ts";
-import type { Session } from "./connection/session.ts";
-import type { Databases } from "./keyspace/databases.ts";
-import type { KeyScan } from "./keyspace/key-scan.ts";
-import type { CoreKeyspace } from "./keyspace/keyspace.ts";
-import type { Reply } from "./protocol/reply.ts";
-import type { KeyspaceNotifications } from "./pub-sub/keyspace-notifications.ts";
-import type { PubSub } from "./pub-sub/pub-sub.ts";
-import type { PubSubQueries } from "./pub-sub/pub-sub-queries.ts";
-import type { ScriptCache } from "./scripts/script-cache.ts";
-import type { ScriptLog } from "./scripts/script-log.ts";
-import type { ScriptRunner } from "./scripts/script-runner.ts";
 
 /** Returns the counters that INFO reports, all zero. */
 export function newCounters() {

@@ -8,11 +8,11 @@
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { decide } from "../../core/replica/compute-write-effect.ts";
-import type { Answer, Got, Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
-import type { Attributed } from "../keyspace/stored-content.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { CollectionDrafts } from "./collection-drafts.ts";
+import type { Answer, Got, Keyspace, Waiter, Wanted } from "./keyspace.ts";
+import type { Attributed } from "./stored-content.ts";
 
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 

@@ -16,9 +16,9 @@ import {
 import type { Access } from "../../io/links/link.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { globPrefix } from "../protocol/glob.ts";
+import { isNotificationChannel } from "../protocol/notification-channels.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
-import { isNotificationChannel } from "../pub-sub/notification-channels.ts";
 
 /** Permissions needed by commands for which Redis' `readonly` and `write` flags are not precise enough. */
 const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {

@@ -2,17 +2,16 @@
 // handlers work on cache entries that the main thread fetched before the run.
 
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import { EditQueue } from "../atomic/edit-queue.ts";
-import { KeyView } from "../atomic/transaction-view.ts";
+import { Call } from "../calls/command-call.ts";
+import { type KeyHandler, newCounters } from "../calls/command-context.ts";
 import { COLLECTION_COMMANDS } from "../collections/collection-command-registry.ts";
 import { keyHandlerOf } from "../collections/collection-command-runner.ts";
-import { Call } from "../command-call.ts";
-import { type KeyHandler, newCounters } from "../command-context.ts";
 import { BIT_COMMANDS } from "../commands/bit-commands.ts";
 import { KEY_COMMANDS } from "../commands/keys.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
-import { checkAccess } from "../connection/authorization.ts";
+import { EditQueue } from "../keyspace/edit-queue.ts";
 import type { Answer } from "../keyspace/keyspace.ts";
+import { KeyView } from "../keyspace/transaction-view.ts";
 import {
   COMMANDS,
   type CommandSpec,
@@ -26,10 +25,9 @@ import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, OK, PONG, partsOf, type Reply, type ReplyWriter, timeReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
 import { keyOfClient, NOT_FOUND } from "../protocol/values.ts";
-import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
-import { SCRIPT_KEYS_MAX } from "./limits.ts";
-import type { LuaValue } from "./lua/lua.ts";
-import { formatNumber } from "./lua/number-format.ts";
+import { SCRIPT_KEYS_MAX } from "../scripts/limits.ts";
+import type { LuaValue } from "../scripts/lua/lua.ts";
+import { formatNumber } from "../scripts/lua/number-format.ts";
 import {
   type Listing,
   listingKey,
@@ -38,7 +36,9 @@ import {
   type Published,
   receiversKey,
   type ScriptRun,
-} from "./worker-messages.ts";
+} from "../scripts/worker-messages.ts";
+import { checkAccess } from "../session/authorization.ts";
+import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
 
 const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...STRING_COMMANDS,

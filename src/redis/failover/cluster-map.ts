@@ -4,11 +4,11 @@
 // It is recomputed whenever slot ownership changes, and its replies are encoded once.
 
 import { createHash } from "node:crypto";
-import { type Address, parseAddress } from "../base/connection/address.ts";
-import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
-import type { ClusterView } from "../core/cluster/cluster-view.ts";
-import type { Ring } from "../core/ring/ring.ts";
-import { type Protocol, RawReply, type Reply, ReplyWriter } from "./protocol/reply.ts";
+import { type Address, parseAddress } from "../../base/connection/address.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import type { Ring } from "../../core/ring/ring.ts";
+import { type Protocol, RawReply, type Reply, ReplyWriter } from "../protocol/reply.ts";
 
 /** A member as Redis clients see it. */
 export interface MapNode {

@@ -1,10 +1,10 @@
 // Runs a command's handler, for a connection or within another command.
 
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import type { Reply } from "../protocol/reply.ts";
+import type { Queued } from "../session/session.ts";
 import { Call, type CallListener } from "./command-call.ts";
 import type { Context, Handler } from "./command-context.ts";
-import type { Queued } from "./connection/session.ts";
-import type { Keyspace } from "./keyspace/keyspace.ts";
-import type { Reply } from "./protocol/reply.ts";
 
 /** Runs a handler, and ends the call with its result or error. */
 export function runHandler(handler: Handler, call: Call, context: Context): void {
