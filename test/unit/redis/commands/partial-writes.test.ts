@@ -1,17 +1,17 @@
 // Tests multi-key commands: their reply when one key fails, and how many keys they have in flight.
 
 import { describe, expect, test } from "vitest";
-import type { Failure } from "../../../src/core/messages/replies.ts";
-import type { Change } from "../../../src/core/messages/values.ts";
-import { Call } from "../../../src/redis/calls/command-call.ts";
-import type { Context } from "../../../src/redis/calls/command-context.ts";
-import { KEY_COMMANDS } from "../../../src/redis/commands/keys.ts";
-import { STRING_COMMANDS } from "../../../src/redis/commands/strings.ts";
-import { EditQueue } from "../../../src/redis/keyspace/edit-queue.ts";
-import type { Keyspace, Waiter } from "../../../src/redis/keyspace/keyspace.ts";
-import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
-import { ErrorReply, type Reply } from "../../../src/redis/protocol/reply.ts";
-import { Request } from "../../../src/redis/protocol/request.ts";
+import type { Failure } from "../../../../src/core/messages/replies.ts";
+import type { Change } from "../../../../src/core/messages/values.ts";
+import { Call } from "../../../../src/redis/calls/command-call.ts";
+import type { Context } from "../../../../src/redis/calls/command-context.ts";
+import { KEY_COMMANDS } from "../../../../src/redis/commands/keys.ts";
+import { STRING_COMMANDS } from "../../../../src/redis/commands/strings.ts";
+import { EditQueue } from "../../../../src/redis/keyspace/edit-queue.ts";
+import type { Keyspace, Waiter } from "../../../../src/redis/keyspace/keyspace.ts";
+import { COMMANDS } from "../../../../src/redis/protocol/command-table.ts";
+import { ErrorReply, type Reply } from "../../../../src/redis/protocol/reply.ts";
+import { Request } from "../../../../src/redis/protocol/request.ts";
 
 const HANDLERS = { ...STRING_COMMANDS, ...KEY_COMMANDS };
 

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { askAll } from "../../../src/redis/keyspace/fan-out.ts";
-import type { Answer } from "../../../src/redis/keyspace/keyspace.ts";
+import { askAll } from "../../../../src/redis/keyspace/fan-out.ts";
+import type { Answer } from "../../../../src/redis/keyspace/keyspace.ts";
 
 const outcome = (index: number): Answer => ({ kind: "written", id: index, outcome: index });
 const failed: Answer = {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { GroupDelete, type GroupDeletePlan } from "../../../src/redis/atomic/group-delete.ts";
-import type { Answer } from "../../../src/redis/keyspace/keyspace.ts";
-import { localFailure } from "../../../src/redis/protocol/errors.ts";
+import { GroupDelete, type GroupDeletePlan } from "../../../../src/redis/atomic/group-delete.ts";
+import type { Answer } from "../../../../src/redis/keyspace/keyspace.ts";
+import { localFailure } from "../../../../src/redis/protocol/errors.ts";
 
 const PLAN: GroupDeletePlan = {
   entries: ["a", "b"],

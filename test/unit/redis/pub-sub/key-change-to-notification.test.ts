@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { type FeedItem, GAP } from "../../../src/core/messages/subscriptions.ts";
-import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
-import { storedKeyOf } from "../../../src/io/long-redis-keys.ts";
-import { NotificationFlags } from "../../../src/redis/protocol/notification-channels.ts";
-import { notificationOf } from "../../../src/redis/pub-sub/key-change-to-notification.ts";
+import { type FeedItem, GAP } from "../../../../src/core/messages/subscriptions.ts";
+import { withMetadata } from "../../../../src/core/shared/entry-metadata.ts";
+import { storedKeyOf } from "../../../../src/io/long-redis-keys.ts";
+import { NotificationFlags } from "../../../../src/redis/protocol/notification-channels.ts";
+import { notificationOf } from "../../../../src/redis/pub-sub/key-change-to-notification.ts";
 
 const LONG = "x".repeat(2_000);
 const DELETE: FeedItem = { ...GAP, type: "delete", key: storedKeyOf(LONG) };

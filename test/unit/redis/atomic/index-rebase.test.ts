@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Collection } from "../../../src/core/collections/collection.ts";
-import { NO_PAYLOAD } from "../../../src/core/collections/collection-format.ts";
-import { rebase } from "../../../src/redis/atomic/index-rebase.ts";
-import type { PendingWrite } from "../../../src/redis/keyspace/transaction-view.ts";
+import { Collection } from "../../../../src/core/collections/collection.ts";
+import { NO_PAYLOAD } from "../../../../src/core/collections/collection-format.ts";
+import { rebase } from "../../../../src/redis/atomic/index-rebase.ts";
+import type { PendingWrite } from "../../../../src/redis/keyspace/transaction-view.ts";
 
 /** A set of these letters, or a hash in which each has the same value. */
 function indexOf(letters: string, value?: number): PendingWrite {

@@ -1,10 +1,10 @@
 // Tests the limit on reply size: the size that `bytesOf` computes, and rejection while a reply is built.
 
 import { expect, test } from "vitest";
-import type { Call } from "../../../src/redis/calls/command-call.ts";
-import type { Context } from "../../../src/redis/calls/command-context.ts";
-import { PUB_SUB_COMMANDS } from "../../../src/redis/commands/pub-sub-commands.ts";
-import { LISTING_COMMANDS } from "../../../src/redis/commands/scan-commands.ts";
+import type { Call } from "../../../../src/redis/calls/command-call.ts";
+import type { Context } from "../../../../src/redis/calls/command-context.ts";
+import { PUB_SUB_COMMANDS } from "../../../../src/redis/commands/pub-sub-commands.ts";
+import { LISTING_COMMANDS } from "../../../../src/redis/commands/scan-commands.ts";
 import {
   bytesOf,
   MapReply,
@@ -12,7 +12,7 @@ import {
   ReplyWriter,
   Simple,
   VerbatimReply,
-} from "../../../src/redis/protocol/reply.ts";
+} from "../../../../src/redis/protocol/reply.ts";
 
 const text = "x".repeat(1_000);
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { type Change, VALUE_FORMAT } from "../../../src/core/messages/values.ts";
-import { Call } from "../../../src/redis/calls/command-call.ts";
-import type { Context } from "../../../src/redis/calls/command-context.ts";
-import { KEY_COMMANDS } from "../../../src/redis/commands/keys.ts";
-import { EditQueue } from "../../../src/redis/keyspace/edit-queue.ts";
-import type { Keyspace } from "../../../src/redis/keyspace/keyspace.ts";
-import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
-import { Request } from "../../../src/redis/protocol/request.ts";
+import { type Change, VALUE_FORMAT } from "../../../../src/core/messages/values.ts";
+import { Call } from "../../../../src/redis/calls/command-call.ts";
+import type { Context } from "../../../../src/redis/calls/command-context.ts";
+import { KEY_COMMANDS } from "../../../../src/redis/commands/keys.ts";
+import { EditQueue } from "../../../../src/redis/keyspace/edit-queue.ts";
+import type { Keyspace } from "../../../../src/redis/keyspace/keyspace.ts";
+import { COMMANDS } from "../../../../src/redis/protocol/command-table.ts";
+import { Request } from "../../../../src/redis/protocol/request.ts";
 
 const NOW_MS = 1_763_000_000_000;
 

@@ -3,22 +3,22 @@
 
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import type { MemberId, RingId, Slot } from "../../../src/base/ids.ts";
-import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
+import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import type { MemberId, RingId, Slot } from "../../../../src/base/ids.ts";
+import type { ClusterView } from "../../../../src/core/cluster/cluster-view.ts";
 import type {
   RedisServerMessage,
   TrackedChanges,
   TrackingSlots,
   TrackSlots,
-} from "../../../src/core/messages/redis-server.ts";
-import type { Entry } from "../../../src/core/messages/values.ts";
-import type { Ring } from "../../../src/core/ring/ring.ts";
-import { SlotWatch } from "../../../src/redis/caching/slot-subscriptions.ts";
-import { ReadTable } from "../../../src/redis/caching/tracking-table.ts";
-import { SlotWatchers } from "../../../src/server/slot-change-notifications.ts";
+} from "../../../../src/core/messages/redis-server.ts";
+import type { Entry } from "../../../../src/core/messages/values.ts";
+import type { Ring } from "../../../../src/core/ring/ring.ts";
+import { SlotWatch } from "../../../../src/redis/caching/slot-subscriptions.ts";
+import { ReadTable } from "../../../../src/redis/caching/tracking-table.ts";
+import { SlotWatchers } from "../../../../src/server/slot-change-notifications.ts";
 
-vi.mock("../../../src/io/time/real-timers.ts", () => import("../../support/global-timers.ts"));
+vi.mock("../../../../src/io/time/real-timers.ts", () => import("../../../support/global-timers.ts"));
 
 beforeEach(() => {
   vi.useFakeTimers();

@@ -2,16 +2,16 @@
 // chosen moments to simulate concurrent writers.
 
 import { describe, expect, test } from "vitest";
-import type { Failure, GetReply } from "../../../src/core/messages/replies.ts";
-import type { Change, TransactionItem } from "../../../src/core/messages/values.ts";
-import { decide } from "../../../src/core/replica/compute-write-effect.ts";
-import { runAtomically } from "../../../src/redis/atomic/group-commit.ts";
-import type { AtomicRun } from "../../../src/redis/atomic/optimistic-commit.ts";
-import type { Context } from "../../../src/redis/calls/command-context.ts";
-import { EditQueue } from "../../../src/redis/keyspace/edit-queue.ts";
-import { ask } from "../../../src/redis/keyspace/fan-out.ts";
-import type { Keyspace, Waiter } from "../../../src/redis/keyspace/keyspace.ts";
-import { KeyView } from "../../../src/redis/keyspace/transaction-view.ts";
+import type { Failure, GetReply } from "../../../../src/core/messages/replies.ts";
+import type { Change, TransactionItem } from "../../../../src/core/messages/values.ts";
+import { decide } from "../../../../src/core/replica/compute-write-effect.ts";
+import { runAtomically } from "../../../../src/redis/atomic/group-commit.ts";
+import type { AtomicRun } from "../../../../src/redis/atomic/optimistic-commit.ts";
+import type { Context } from "../../../../src/redis/calls/command-context.ts";
+import { EditQueue } from "../../../../src/redis/keyspace/edit-queue.ts";
+import { ask } from "../../../../src/redis/keyspace/fan-out.ts";
+import type { Keyspace, Waiter } from "../../../../src/redis/keyspace/keyspace.ts";
+import { KeyView } from "../../../../src/redis/keyspace/transaction-view.ts";
 
 const NOW_MS = 1_000_000;
 const NO_QUORUM: Failure = {

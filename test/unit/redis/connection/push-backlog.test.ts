@@ -1,7 +1,7 @@
 import { Writable } from "node:stream";
 import { expect, test } from "vitest";
-import { PushBacklog } from "../../../src/redis/connection/push-backlog.ts";
-import { PushReply } from "../../../src/redis/protocol/reply.ts";
+import { PushBacklog } from "../../../../src/redis/connection/push-backlog.ts";
+import { PushReply } from "../../../../src/redis/protocol/reply.ts";
 
 const CHUNK = Buffer.alloc(64 * 1024);
 const stalled = (length: number): Writable[] =>

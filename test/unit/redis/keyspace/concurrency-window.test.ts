@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { ReadWindow } from "../../../src/redis/keyspace/concurrency-window.ts";
+import { ReadWindow } from "../../../../src/redis/keyspace/concurrency-window.ts";
 
 describe("ReadWindow", () => {
   test("opens to its most while answers are small", () => {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Request } from "../../../src/redis/protocol/request.ts";
-import { keyBytes, keyPrefix } from "../../../src/redis/protocol/values.ts";
+import { Request } from "../../../../src/redis/protocol/request.ts";
+import { keyBytes, keyPrefix } from "../../../../src/redis/protocol/values.ts";
 
 const PARTS = ["a", "\0", "\0bin:", "é", "ǿ", "😀", "\ufffd", "\ufeff"].map((text) => [...Buffer.from(text)]);
 const keys = fc

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { SCRIPT_MS_MAX, ScriptRunner } from "../../../src/redis/scripts/script-runner.ts";
-import type { ScriptJob } from "../../../src/redis/scripts/worker-messages.ts";
+import { SCRIPT_MS_MAX, ScriptRunner } from "../../../../src/redis/scripts/script-runner.ts";
+import type { ScriptJob } from "../../../../src/redis/scripts/worker-messages.ts";
 
 const BACKTRACKING = "return string.find(string.rep('a', 50000), string.rep('.-', 20) .. 'b')";
 

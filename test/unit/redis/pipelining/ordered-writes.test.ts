@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import type { Change } from "../../../src/core/messages/values.ts";
-import type { Answer, Keyspace, Waiter } from "../../../src/redis/keyspace/keyspace.ts";
-import { BatchPolicy, OrderedWrites } from "../../../src/redis/pipelining/ordered-writes.ts";
-import { localFailure } from "../../../src/redis/protocol/errors.ts";
-import { NO_BYTES, NOT_FOUND } from "../../../src/redis/protocol/values.ts";
+import type { Change } from "../../../../src/core/messages/values.ts";
+import type { Answer, Keyspace, Waiter } from "../../../../src/redis/keyspace/keyspace.ts";
+import { BatchPolicy, OrderedWrites } from "../../../../src/redis/pipelining/ordered-writes.ts";
+import { localFailure } from "../../../../src/redis/protocol/errors.ts";
+import { NO_BYTES, NOT_FOUND } from "../../../../src/redis/protocol/values.ts";
 
 const SET: Change = { type: "set", value: NO_BYTES, format: 0, ttlMs: 0, condition: "none", ifVersion: 0 };
 /** The old value of the local key L and of the remote key R. */

@@ -2,9 +2,9 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
-import { hashOfName, Request } from "../../../src/redis/protocol/request.ts";
-import { keyOfClient } from "../../../src/redis/protocol/values.ts";
+import { COMMANDS } from "../../../../src/redis/protocol/command-table.ts";
+import { hashOfName, Request } from "../../../../src/redis/protocol/request.ts";
+import { keyOfClient } from "../../../../src/redis/protocol/values.ts";
 
 function failure(run: () => unknown): unknown {
   try {

@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { slotOfBytes, slotOfKey } from "../../../src/base/hashing/hash.ts";
-import type { MemberId } from "../../../src/base/ids.ts";
-import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
-import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
-import { ClusterMap } from "../../../src/redis/failover/cluster-map.ts";
-import { Redirects } from "../../../src/redis/failover/redirects.ts";
-import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
-import { Request } from "../../../src/redis/protocol/request.ts";
+import { slotOfBytes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import type { MemberId } from "../../../../src/base/ids.ts";
+import type { ClusterView } from "../../../../src/core/cluster/cluster-view.ts";
+import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
+import { loadHashes } from "../../../../src/io/hashes.ts";
+import { ClusterMap } from "../../../../src/redis/failover/cluster-map.ts";
+import { Redirects } from "../../../../src/redis/failover/redirects.ts";
+import { COMMANDS } from "../../../../src/redis/protocol/command-table.ts";
+import { Request } from "../../../../src/redis/protocol/request.ts";
 
 const IDS = [..."abcde"] as MemberId[];
 const hashes = await loadHashes();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { LONG_KEY_BYTES_MAX } from "../../../src/io/long-redis-keys.ts";
-import { PubSub } from "../../../src/redis/pub-sub/pub-sub.ts";
-import type { Session } from "../../../src/redis/session/session.ts";
+import { LONG_KEY_BYTES_MAX } from "../../../../src/io/long-redis-keys.ts";
+import { PubSub } from "../../../../src/redis/pub-sub/pub-sub.ts";
+import type { Session } from "../../../../src/redis/session/session.ts";
 
 /**
  * Subscribes a connection to all keyspace channels, and to `kibibytes - 1` patterns of 1 KiB that never

@@ -3,20 +3,20 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { MemberId, Slot } from "../../../src/base/ids.ts";
-import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
-import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
-import { ClusterMap } from "../../../src/redis/failover/cluster-map.ts";
-import { COMMANDS, fitsArity, keyIndexes } from "../../../src/redis/protocol/command-table.ts";
-import { globPrefix, matchesGlob } from "../../../src/redis/protocol/glob.ts";
+import type { MemberId, Slot } from "../../../../src/base/ids.ts";
+import type { ClusterView } from "../../../../src/core/cluster/cluster-view.ts";
+import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
+import { loadHashes } from "../../../../src/io/hashes.ts";
+import { ClusterMap } from "../../../../src/redis/failover/cluster-map.ts";
+import { COMMANDS, fitsArity, keyIndexes } from "../../../../src/redis/protocol/command-table.ts";
+import { globPrefix, matchesGlob } from "../../../../src/redis/protocol/glob.ts";
 import {
   addDecimals,
   type Decimal,
   formatDecimal,
   parseDecimal,
   parseInt64,
-} from "../../../src/redis/protocol/numbers.ts";
+} from "../../../../src/redis/protocol/numbers.ts";
 import {
   ErrorReply,
   ManyReplies,
@@ -28,7 +28,7 @@ import {
   ReplyWriter,
   SetReply,
   VerbatimReply,
-} from "../../../src/redis/protocol/reply.ts";
+} from "../../../../src/redis/protocol/reply.ts";
 
 /** Fakes a request with `length` arguments, all of them "1". */
 const argumentsOf = (length: number) => ({ length, text: () => "1" });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isConfinedToKeys } from "../../../src/redis/scripts/script-scope.ts";
+import { isConfinedToKeys } from "../../../../src/redis/scripts/script-scope.ts";
 
 test.each([
   "return 1",

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import type { MemberId } from "../../../src/base/ids.ts";
-import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
-import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
-import type { Call } from "../../../src/redis/calls/command-call.ts";
-import type { Context } from "../../../src/redis/calls/command-context.ts";
-import { CLUSTER_COMMANDS } from "../../../src/redis/commands/cluster-commands.ts";
-import { ClusterMap, nodeIdOf } from "../../../src/redis/failover/cluster-map.ts";
-import { type Reply, ReplyWriter } from "../../../src/redis/protocol/reply.ts";
+import type { MemberId } from "../../../../src/base/ids.ts";
+import type { ClusterView } from "../../../../src/core/cluster/cluster-view.ts";
+import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
+import { loadHashes } from "../../../../src/io/hashes.ts";
+import type { Call } from "../../../../src/redis/calls/command-call.ts";
+import type { Context } from "../../../../src/redis/calls/command-context.ts";
+import { CLUSTER_COMMANDS } from "../../../../src/redis/commands/cluster-commands.ts";
+import { ClusterMap, nodeIdOf } from "../../../../src/redis/failover/cluster-map.ts";
+import { type Reply, ReplyWriter } from "../../../../src/redis/protocol/reply.ts";
 
 const hashes = await loadHashes();
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { HoldUpMeter } from "../../../src/redis/order/hold-up-meter.ts";
+import { HoldUpMeter } from "../../../../src/redis/order/hold-up-meter.ts";
 
 test.each([
   ["all the time of a lasting backlog", { everyMs: 2, waitsAt: () => true }, 5_000],

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Request } from "../../../src/redis/protocol/request.ts";
+import { Request } from "../../../../src/redis/protocol/request.ts";
 import {
   INLINE_BYTES_MAX,
   OVERSIZED,
@@ -10,7 +10,7 @@ import {
   type RequestLimits,
   RequestParser,
   splitArguments,
-} from "../../../src/redis/protocol/request-parser.ts";
+} from "../../../../src/redis/protocol/request-parser.ts";
 
 const LIMITS = { argumentsMax: 1_000, argumentBytesMax: 100_000, requestBytesMax: 200_000 };
 

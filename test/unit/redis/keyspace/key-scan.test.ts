@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import type { MemberId, Slot } from "../../../src/base/ids.ts";
-import { inKeyOrder } from "../../../src/core/read/hash-cursor.ts";
-import { scanSlots } from "../../../src/core/read/key-scan.ts";
-import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
-import { KeyScan, type KeyScanPorts } from "../../../src/redis/keyspace/key-scan.ts";
-import { localFailure } from "../../../src/redis/protocol/errors.ts";
+import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import type { MemberId, Slot } from "../../../../src/base/ids.ts";
+import { inKeyOrder } from "../../../../src/core/read/hash-cursor.ts";
+import { scanSlots } from "../../../../src/core/read/key-scan.ts";
+import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
+import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
+import { loadHashes } from "../../../../src/io/hashes.ts";
+import { KeyScan, type KeyScanPorts } from "../../../../src/redis/keyspace/key-scan.ts";
+import { localFailure } from "../../../../src/redis/protocol/errors.ts";
 
 const IDS = ["a", "b", "c"] as MemberId[];
 const hashes = await loadHashes();

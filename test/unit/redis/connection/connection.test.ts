@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { expect, test, vi } from "vitest";
-import { Connection, type ConnectionPorts } from "../../../src/redis/connection/connection.ts";
-import { StallCheck } from "../../../src/redis/failover/stall-check.ts";
+import { Connection, type ConnectionPorts } from "../../../../src/redis/connection/connection.ts";
+import { StallCheck } from "../../../../src/redis/failover/stall-check.ts";
 
 test("Connection leaves in the socket what comes while the node has enough to do, and goes on reading later", async () => {
   const socket = new Duplex({ read: () => {}, write: (_chunk, _encoding, done) => done() });
