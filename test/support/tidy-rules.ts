@@ -102,10 +102,26 @@ const CLIENT_ROWS: readonly (readonly string[])[] = [
   [""],
 ];
 
+/** The folders of the Redis server, in the same way. */
+const REDIS_ROWS: readonly (readonly string[])[] = [
+  ["contract", "protocol"],
+  ["session"],
+  ["keyspace"],
+  ["caching", "failover", "pub-sub", "scripts"],
+  ["order"],
+  ["calls"],
+  ["atomic", "pipelining"],
+  ["collections"],
+  ["commands"],
+  ["connection", "script-worker"],
+  [""],
+];
+
 /** The trees below `src` whose parts are ordered. */
 export const ORDERED_TREES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   core: CORE_ROWS,
   client: CLIENT_ROWS,
+  redis: REDIS_ROWS,
 };
 
 const rowOf = (tree: string, part: string): number =>
@@ -350,7 +366,9 @@ function layerOf(path: string): string | undefined {
 /** The part of the tree that holds the file; `undefined` for a file outside the tree. */
 function partOf(tree: string, path: string): string | undefined {
   if (tree === "core") return corePartOf(path);
-  return path.startsWith(`src/${tree}/`) ? path.split("/").slice(2, -1).join("/") : undefined;
+  if (!path.startsWith(`src/${tree}/`)) return undefined;
+  const folder = path.split("/").slice(2, -1).join("/");
+  return folder === "scripts/lua" ? "scripts" : folder;
 }
 
 function corePartOf(path: string): string | undefined {

@@ -140,6 +140,19 @@ describe("The layering rule", () => {
     expect(violationsIn(path, `import type { X } from "${specifier}";`).join()).toContain("may not import");
   });
 
+  test.each([
+    ["src/redis/protocol/a.ts", "../session/session.ts"],
+    ["src/redis/keyspace/a.ts", "../calls/command-call.ts"],
+    ["src/redis/pub-sub/a.ts", "../caching/tracking.ts"],
+    ["src/redis/scripts/a.ts", "../commands/strings.ts"],
+    ["src/redis/scripts/lua/a.ts", "../../script-worker/sandbox.ts"],
+    ["src/redis/commands/a.ts", "../connection/connection.ts"],
+    ["src/redis/connection/a.ts", "../redis-server.ts"],
+    ["src/redis/a.ts", "./unlisted/a.ts"],
+  ])("refuses within the Redis server that %s imports %s", (path, specifier) => {
+    expect(violationsIn(path, `import type { X } from "${specifier}";`).join()).toContain("may not import");
+  });
+
   test("refuses imports that cannot be followed", () => {
     expect(violationsIn("src/io/a.ts", "await import(name);").join()).toContain("plain string");
     expect(violationsIn("src/io/a.ts", "await import(`./${name}.ts`);").join()).toContain("plain string");
@@ -268,6 +281,15 @@ test("architecture.md lists the client's folders in the order of their imports",
   const folders = ORDERED_TREES.client!.flat().map((part) => part.replace(/^features.*/, "features"));
 
   expect(listed).toEqual([...new Set(folders)].filter((folder) => folder !== ""));
+});
+
+test("architecture.md lists the Redis server's folders in the order of their imports", () => {
+  const table =
+    /`src\/redis`, lowest first(.*?)\n\n/s.exec(readFileSync("docs/architecture.md", "utf8"))?.[1] ?? "";
+  const listed = [...table.matchAll(/`([\w-]+)`/g)].map(([, folder]) => folder!);
+
+  expect(listed).toEqual(ORDERED_TREES.redis!.flat().filter((folder) => folder !== ""));
+  expect([...listed, "redis-server.ts"].sort()).toEqual(readdirSync("src/redis").sort());
 });
 
 describe("The rule on timers and clocks", () => {

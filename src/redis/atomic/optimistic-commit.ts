@@ -1,6 +1,6 @@
 // Optimistic concurrency control for transactions and scripts. The commands run on a private view of the keys
-// (`transaction-view.ts`). Their writes are committed only if the keys still have the versions that were
-// read. Otherwise `group-commit.ts` runs the commands again.
+// (`keyspace/transaction-view.ts`). Their writes are committed only if the keys still have the versions that
+// were read. Otherwise `group-commit.ts` runs the commands again.
 //
 // The commit covers the written keys and the keys under WATCH. Keys that were only read are checked just
 // before the commit, not as part of it, so that transactions that read the same key can commit concurrently.

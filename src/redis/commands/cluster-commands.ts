@@ -1,4 +1,4 @@
-// The CLUSTER commands, which make a Ringhold cluster look like a Redis Cluster to clients (cluster-map.ts).
+// The CLUSTER commands, which present the nodes to clients as a Redis Cluster (`failover/cluster-map.ts`).
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";

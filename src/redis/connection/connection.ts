@@ -8,7 +8,7 @@
 //    is parsed only when there is room, and the socket is paused while unparsed input waits. A connection's
 //    memory is therefore bounded, whatever the client sends.
 // 4. Backpressure on output: no request starts while the client is not reading its replies
-//    (`order/reply-budget.ts`). `push-backlog.ts` bounds the push messages that pile up.
+//    (`pipelining/reply-budget.ts`). `push-backlog.ts` bounds the push messages that pile up.
 // 5. When a request fails in an outage, the writes already received behind it fail without running.
 //    Otherwise each would wait for its own deadline in turn, and could overtake the failed one.
 // 6. After a stall of the node, nothing starts until the socket has been read, and then no write if the

@@ -1,6 +1,6 @@
 // The private view of one transaction or script: a read set that gives repeatable reads, and a buffered write
 // set. Time is frozen, so no key expires during the run. Other clients see the writes only after the commit
-// (`optimistic-commit.ts`).
+// (`atomic/optimistic-commit.ts`).
 //
 // Bounds: the view caches up to `HELD_BYTES_MAX` of the values that it reads. A value that does not fit is
 // read again when needed, and must still have the same version.
@@ -36,7 +36,7 @@ export class KeyView implements Keyspace {
   readonly isPrivateView = true;
   readonly isSynchronous: boolean;
   readonly drafts = new CollectionDrafts();
-  /** Keys that a script deleted without reading them. They are not in the write set (`group-delete.ts`). */
+  /** Keys that a script deleted unread. They are not in the write set (`atomic/group-delete.ts`). */
   readonly dropped = new Set<string>();
   /** Deletes in the write set of which a large script saw no value, but at most the type and the TTL. */
   readonly blindDeletes = new Set<string>();

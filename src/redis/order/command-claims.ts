@@ -30,7 +30,7 @@ export interface ClaimRules {
   readonly scripts: Pick<ScriptCache, "add" | "find" | "isConfined">;
 }
 
-/** @param isLookup Whether the command reads through `shared-lookups.ts`. */
+/** @param isLookup Whether the command reads through `pipelining/shared-lookups.ts`. */
 export function commandClaim(command: Queued, isLookup: boolean, rules: ClaimRules): Claim {
   const { spec } = command;
   if (spec.name === "multi") return NO_KEYS;

@@ -7,14 +7,14 @@
 // Invariants:
 // 1. A command that runs `alone` overlaps with no other. Plain writes overlap only with plain writes.
 // 2. Two commands with a common lane overlap only if both share it, and no other command lies between them.
-// 3. Commands that share a lane start in the order sent, so that `shared-lookups.ts` can keep that order.
+// 3. Commands that share a lane start in the order sent, which `pipelining/shared-lookups.ts` keeps.
 // 4. A command that waits for a lane does not delay commands in other lanes.
 
 import { assert } from "../../base/assert.ts";
 
 export type Claim =
   | { readonly kind: "alone" }
-  /** The command queues in `ordered-writes.ts`, which keeps the order. */
+  /** The command queues in `pipelining/ordered-writes.ts`, which keeps the order. */
   | { readonly kind: "plainWrite" }
   /** `names` has no repeats. */
   | { readonly kind: "lanes"; readonly names: readonly string[]; readonly isShared: boolean };

@@ -1,4 +1,4 @@
-// Entry point of the worker thread that runs Lua scripts, one job at a time. `script-runner.ts` starts it.
+// Entry point of the worker thread that runs Lua jobs in turn. `scripts/script-runner.ts` starts it.
 
 import { parentPort, workerData } from "node:worker_threads";
 import { fastMonotonicMs } from "../../io/time/clock.ts";

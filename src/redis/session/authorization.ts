@@ -85,7 +85,7 @@ function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean
   if (flags.includes("admin") || FOR_ADMINS.has(name)) return mayUse(grants, "admin");
   if (name === "subscribe" || name === "psubscribe") {
     // A keyspace notification channel needs only the `read` permission. Access to each key is checked later,
-    // when its notification is delivered (keyspace-notifications.ts).
+    // when its notification is delivered (pub-sub/keyspace-notifications.ts).
     const mayHear = (channel: string): boolean =>
       isNotificationChannel(channel) ? mayUse(grants, "read") : mayUseKey(grants, "read", channel);
     return keysIn(spec, request).every(mayHear);
