@@ -21,6 +21,12 @@ groups:
         for: 10m
         annotations:
           summary: Some keys have fewer copies than they should; `ringhold doctor` says why.
+      # Processor time shows no headroom, because a node batches more as its load grows.
+      - alert: RingholdIsNearCapacity
+        expr: rate(ringhold_queue_delay_seconds_bucket{le="0.0025"}[5m]) / ignoring(le) rate(ringhold_queue_delay_seconds_count[5m]) < 0.75
+        for: 10m
+        annotations:
+          summary: Over a quarter of the requests to {{ $labels.instance }} wait longer than 2.5 ms; add nodes or processor time.
       - alert: RingholdRefusesCalls
         expr: sum(rate(ringhold_requests_total{outcome=~"ERR_(NO_QUORUM|OVERLOADED|TIMEOUT)"}[5m])) / sum(rate(ringhold_requests_total[5m])) > 0.01
         for: 5m

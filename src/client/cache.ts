@@ -275,7 +275,8 @@ export class Cache<V = unknown> {
    * ```
    */
   stats(): CacheStats {
-    return this.#context.stats.snapshot(this.#driver.near?.stats, this.#driver.core.troubleCounts);
+    const { near, core } = this.#driver;
+    return this.#context.stats.snapshot(near?.stats, core.troubleCounts, core.queued);
   }
 
   /**

@@ -29,7 +29,7 @@ import { type Tolerance, toleranceOf } from "./ring/fault-domains.ts";
 import type { Ring } from "./ring/ring.ts";
 import { HEARTBEAT_MS } from "./shared/failover-timing.ts";
 import { formerMemberOf, type StopKind, type WarmStart } from "./shared/warm-start.ts";
-import type { ClusterStanding, Effect, Input, Machine, Now } from "./state-machine.ts";
+import type { ClientHandle, ClusterStanding, Effect, Input, Machine, Now } from "./state-machine.ts";
 import { countUnderReplicated, type NodeStatus, nodeStatus } from "./status.ts";
 import type { ChangeLog } from "./store/change-log.ts";
 import type { Store } from "./store/store.ts";
@@ -160,6 +160,11 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#parts.clients.isServing(realNow);
   }
 
+  /** The connection that sends the most requests, while they are late. */
+  get heaviestClient(): ClientHandle | undefined {
+    return this.#parts.clients.admission.heaviest;
+  }
+
   /** Whether half of the ring, counting this node, has answered a heartbeat within `leaseMs`. */
   hasQuorum(realNow: Now): boolean {
     return this.#parts.lease.isHeld(realNow);
@@ -197,6 +202,11 @@ export class NodeCore implements Machine<Input, Effect> {
   /** Returns a value's buffer to the store's pool once the reply is sent. Nothing else may refer to it. */
   giveBack(value: Uint8Array): void {
     this.#store.giveBack?.(value);
+  }
+
+  /** Counts the queueing delay of requests that do not pass through `step`, or are never refused. */
+  noteDelay(waitedMs: number, monoMs: number): void {
+    this.#parts.clients.admission.noteDelay(waitedMs, monoMs);
   }
 
   /** Counts an item that a table outside the core has dropped. */
@@ -349,12 +359,12 @@ export class NodeCore implements Machine<Input, Effect> {
         this.#tick(now, realNow);
         break;
       case "stall":
-        parts.clients.stalled();
+        parts.clients.admission.stalled();
         parts.peers.stalled(input.ms, now, realNow);
         parts.recovery.review(now);
         break;
       case "throttled":
-        parts.clients.throttled(now);
+        parts.clients.admission.throttled(now.monoMs);
         break;
       case "gossip":
         parts.peers.gossip(input.from, input.fromAddress, input.message, realNow);

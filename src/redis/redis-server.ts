@@ -101,6 +101,8 @@ export interface RedisServerPorts
   extends Pick<CoreKeyspacePorts, "getAlone" | "withoutMetadata" | "hasDatabases"> {
   feed(input: Input): void;
   readonly barrier: ConnectionPorts["barrier"];
+  readonly turns: ConnectionPorts["turns"];
+  readonly onRead: ConnectionPorts["onRead"];
   /** Returns the node's current certificates; `undefined` without TLS. */
   secureContext(): SecureContextOptions | undefined;
   nowMs(): number;
@@ -211,6 +213,8 @@ export class RedisServerHandle {
       }),
       reconnects: new ReconnectPolicy(ports.hasQuorum),
       barrier: ports.barrier,
+      turns: ports.turns,
+      onRead: ports.onRead,
       localSize: (key) => this.#localSize(storedKeyOf(key)),
       // A transaction always writes to a quorum, and a single node has no round trips to save.
       batches: new BatchPolicy(

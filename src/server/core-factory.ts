@@ -31,10 +31,12 @@ export interface NodeMachine extends Machine<Input, Effect> {
   getAlone: NodeCore["getAlone"];
   safety: NodeCore["safety"];
   noteOverflow?(table: BoundedTable): void;
+  noteDelay?: NodeCore["noteDelay"];
   giveBack?(value: Uint8Array): void;
   readonly lineage?: NodeCore["lineage"];
   readonly plannedChange?: NodeCore["plannedChange"];
   readonly subscribers?: NodeCore["subscribers"];
+  readonly heaviestClient?: NodeCore["heaviestClient"];
   readonly mayExit?: boolean;
   readonly stopKind?: NodeCore["stopKind"];
   readonly linkGeneration?: number;

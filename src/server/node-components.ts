@@ -3,12 +3,14 @@
 
 import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
+import type { NodeEvent } from "../core/events.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
 import { usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
 import { ReadBarrier } from "../io/flow-control/read-barrier.ts";
+import { RoundRobinScheduler } from "../io/flow-control/round-robin-scheduler.ts";
 import { monotonicMs, readNow } from "../io/time/clock.ts";
 import { sleep } from "../io/time/real-timers.ts";
 import { REDIS_CLIENT_HANDLE } from "../redis/contract/internal-client-id.ts";
@@ -75,6 +77,7 @@ export class NodeComponents {
   readonly inProcessReads: InProcessReads;
   readonly #core: NodeMachine;
   readonly #driver: Driver;
+  readonly #turns = new RoundRobinScheduler();
   readonly #barrier = new ReadBarrier({ nowMs: monotonicMs, hasPeers: () => this.#peers.openCount > 0 });
   readonly #endpoint: LinkEndpoint;
   readonly #clients: ClientLinks;
@@ -379,15 +382,21 @@ export class NodeComponents {
       genesisId: () => this.#core.genesisId,
       standing: () => this.#core.standing?.(readNow()),
       barrier: this.#barrier,
+      turns: this.#turns,
       accept: (link) => (link.path === "client" ? this.#clients.accept(link) : this.#peers.accept(link)),
       onRefused: (code) => this.#dashboard.own.say(...lineOfDropped(code)),
     });
   }
 
+  /** Estimates how long the input now being handled has waited for the event loop. */
+  #waitedMs(nowMs: number): number {
+    return Math.max(this.#driver.waitedMs(nowMs), this.#barrier.waitedMs(nowMs));
+  }
+
   #newClientLinks({ options }: ShellSetup): ClientLinks {
     return new ClientLinks({
       nowMs: monotonicMs,
-      waitedMs: (atMs) => Math.max(this.#driver.waitedMs(atMs), this.#barrier.waitedMs(atMs)),
+      waitedMs: (atMs) => this.#waitedMs(atMs),
       refusal: (id) => nodeStopping(options.name, id),
       metrics: this.#requests,
       feed: (input) => this.#clientRouter.feed(input),
@@ -448,7 +457,7 @@ export class NodeComponents {
       publish: (effect) => this.#clientRouter.publish(effect),
       onMessage: (channel, payload) => this.#redis?.deliver(channel, payload),
       onEvent: (event) => {
-        this.#events.record(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
+        this.#events.record(event, this.#factsOf(event));
         this.#dashboard.own.note(event);
         this.#enacted.note(event, monotonicMs());
         this.#layout.review();
@@ -489,6 +498,14 @@ export class NodeComponents {
       driver: this.#driver,
       gate: this.#endpoint.gate,
       barrier: this.#barrier,
+      turns: this.#turns,
+      // Redis clients do not retry a refusal, so their delay only makes background work yield.
+      onRead: (count, turnMs) => {
+        const nowMs = monotonicMs();
+        const waitedMs = Math.max(turnMs, this.#waitedMs(nowMs));
+        this.#requests.waited(waitedMs, count);
+        this.#core.noteDelay?.(waitedMs, nowMs);
+      },
       metrics: this.#requests,
       status: () => this.status(),
       tell: (member, message) => this.#peerRouter.tell(member, message),
@@ -507,7 +524,10 @@ export class NodeComponents {
     });
   }
 
-  #seedReasons(): object {
+  /** What the log line of an event says beyond the event's own fields. */
+  #factsOf(event: NodeEvent): object | undefined {
+    if (event.type === "overload") return this.#clients.describe(this.#core.heaviestClient);
+    if (event.type !== "waitingForSeeds") return undefined;
     const reasons = [...this.seedErrors()].map(([seed, { message }]) => [seed, message]);
     return { reasons: Object.fromEntries(reasons) };
   }

@@ -27,7 +27,10 @@ export interface ListeningRedisServer {
 /** The parts of the node that the Redis server uses. */
 export interface RedisWiring
   extends Pick<RedisServerOptions, "gate">,
-    Pick<RedisServerPorts, "barrier" | "status" | "tell" | "hashes" | "metrics" | "logger" | "onDenied"> {
+    Pick<
+      RedisServerPorts,
+      "barrier" | "turns" | "onRead" | "status" | "tell" | "hashes" | "metrics" | "logger" | "onDenied"
+    > {
   readonly credentials: Credentials;
   readonly core: NodeMachine;
   readonly driver: Driver;

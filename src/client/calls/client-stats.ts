@@ -28,12 +28,21 @@ export interface CacheStats {
   readonly failovers: number;
   /** Requests that failed because their time ran out. */
   readonly timeouts: number;
+  /** Requests that failed with ERR_OVERLOADED, in this client or at a node. */
+  readonly refusals: number;
+  /** Requests that wait in this client now, because their node has enough of its calls. */
+  readonly queued: number;
   /** The near cache's size and hits (option `near` of `connect`). */
   readonly near: NearStats;
 }
 
 const NO_NEAR: NearStats = Object.freeze({ hits: 0, entries: 0, bytes: 0 });
-const NO_TROUBLE: Readonly<TroubleCounts> = Object.freeze({ retries: 0, failovers: 0, timeouts: 0 });
+const NO_TROUBLE: Readonly<TroubleCounts> = Object.freeze({
+  retries: 0,
+  failovers: 0,
+  timeouts: 0,
+  refusals: 0,
+});
 
 export class ClientStats {
   #hits = 0;
@@ -50,7 +59,7 @@ export class ClientStats {
     else this.#misses++;
   }
 
-  snapshot(near = NO_NEAR, trouble = NO_TROUBLE): CacheStats {
+  snapshot(near = NO_NEAR, trouble = NO_TROUBLE, queued = 0): CacheStats {
     const reads = this.#hits + this.#misses;
     return {
       hits: this.#hits,
@@ -63,6 +72,7 @@ export class ClientStats {
       loadsAlone: this.aloneTotal,
       notKept: this.lostTotal,
       ...trouble,
+      queued,
       near,
     };
   }

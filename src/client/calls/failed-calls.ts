@@ -36,12 +36,19 @@ export function described(error: unknown, { operation, key, options }: FailedCal
   return copy;
 }
 
-/** Returns a replacement for the `reject` of a call's promise. Unlike `catch`, it adds no promise. */
+/**
+ * Returns a replacement for the `reject` of a call's promise. Unlike `catch`, it adds no promise. A refusal
+ * gets no stack, so it needs no reaction either.
+ */
 export function rejecter(
   resolve: (rejection: Promise<never>) => void,
+  reject: (error: unknown) => void,
   call: FailedCall,
 ): (error: unknown) => void {
-  return (error) => resolve(rejectionOf(error, call));
+  return (error) => {
+    if (error instanceof CacheError && error.code === "ERR_OVERLOADED") reject(described(error, call));
+    else resolve(rejectionOf(error, call));
+  };
 }
 
 async function rejectionOf(error: unknown, call: FailedCall): Promise<never> {

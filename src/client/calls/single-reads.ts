@@ -56,8 +56,8 @@ export class SingleReads {
       if (near !== undefined) return near as Promise<T>;
     }
     // Not an async function: that would cost a second promise and two microtasks per call.
-    return new Promise<T | undefined>((resolve) => {
-      const reject = rejecter(resolve, this.#context.callOf("get", key, options));
+    return new Promise<T | undefined>((resolve, fail) => {
+      const reject = rejecter(resolve, fail, this.#context.callOf("get", key, options));
       const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#context);
       try {
         this.#startRead(key, "value", options, waiter, reject);
@@ -144,7 +144,9 @@ export class SingleReads {
       this.#context.stats.read(true);
       return Promise.resolve(value);
     } catch (error) {
-      return new Promise((resolve) => rejecter(resolve, this.#context.callOf("get", key, undefined))(error));
+      return new Promise((resolve, fail) =>
+        rejecter(resolve, fail, this.#context.callOf("get", key, undefined))(error),
+      );
     }
   }
 

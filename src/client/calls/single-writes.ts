@@ -55,8 +55,8 @@ export class SingleWrites {
   }
 
   set(key: string, value: unknown, options?: SetOptions | Ttl): Promise<boolean> {
-    return new Promise<boolean>((resolve) => {
-      const reject = rejecter(resolve, this.#context.callOf("set", key, options));
+    return new Promise<boolean>((resolve, fail) => {
+      const reject = rejecter(resolve, fail, this.#context.callOf("set", key, options));
       try {
         const name = this.#context.fullKey(key);
         const given =
@@ -101,8 +101,8 @@ export class SingleWrites {
   }
 
   increment(key: string, by: number, options?: IncrementOptions | Ttl): Promise<number | Counter> {
-    return new Promise((resolve) => {
-      const reject = rejecter(resolve, this.#context.callOf("increment", key, options));
+    return new Promise((resolve, fail) => {
+      const reject = rejecter(resolve, fail, this.#context.callOf("increment", key, options));
       try {
         this.#startIncrement(key, by, options, { resolve, reject });
       } catch (error) {

@@ -1,26 +1,11 @@
-// The client as a pure state machine. The driver carries out its effects; the simulator runs it under virtual
-// time.
-//
-//   input --> calls       the open calls
-//         |     --> retry policy  which node each call tries next, and when it ends
-//         |     --> attempts      requests in flight, and the calls queued behind them
-//         --> links       connections to the nodes
-//         --> view        the cluster topology, as the nodes push it
-
-import type { CacheError } from "../../base/errors.ts";
-import { type Hashes, slotOfKey } from "../../base/hashing/hash.ts";
+import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Prng } from "../../base/hashing/prng.ts";
 import { compareIds } from "../../base/ids.ts";
 import { SHARED_LANE } from "../../core/cluster/version-lanes.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import type { ClientReply } from "../../core/messages/replies.ts";
 import type { Machine, Now } from "../../core/state-machine.ts";
-import type {
-  CallRequest,
-  ClientEffect,
-  ClientInput,
-  TroubleCounts,
-} from "./contract/state-machine-types.ts";
+import type { ClientEffect, ClientInput, TroubleCounts } from "./contract/state-machine-types.ts";
 import { CLIENT_TIMING, type ClientTiming } from "./contract/timeouts-and-limits.ts";
 import { ConnectionPool, type UnreachableAddress } from "./links/connection-pool.ts";
 import type { NodeLink } from "./links/node-link.ts";
@@ -127,21 +112,14 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return Math.min(this.#calls.deadline(), this.#links.deadlineMs);
   }
 
-  /** Whether the send queues are long enough that load shedding may reject a new call. */
-  get mayRefuse(): boolean {
-    return this.#calls.queues.areLong;
+  /** The number of calls that wait for room in a node's window. */
+  get queued(): number {
+    return this.#links.up.reduce((sum, { load }) => sum + load.queue.size, 0);
   }
 
-  /**
-   * Load shedding: returns the error for a call that would certainly be rejected now, or `undefined`. Changes
-   * no state. Must be cheap: under overload most calls end here, and take CPU time from the accepted calls.
-   */
-  refusalOf(request: CallRequest, deadlineMs: number, nowMs: number): CacheError | undefined {
-    if (!("key" in request) || !this.mayRefuse) return undefined;
-    const owner = this.view.preferenceList(slotOfKey(request.key))[0];
-    const address = owner === undefined ? undefined : this.view.member(owner)?.address;
-    const link = address === undefined ? undefined : this.#links.get(address);
-    return link && this.#calls.queues.refusalOf(request, link, { deadlineMs, nowMs });
+  /** The sum of all windows, in plain reads. */
+  get windows(): number {
+    return this.#links.up.reduce((sum, { load }) => sum + load.window.size, 0);
   }
 
   step(input: ClientInput, now: Now): readonly ClientEffect[] {
@@ -232,7 +210,10 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   #tick(now: Now, out: ClientEffect[]): void {
     if (this.#calls.isClosed) return;
     const lateMs = now.monoMs - this.deadline();
-    if (this.#hasStarted && lateMs > STALL_MS_MIN) this.#links.discountPause(lateMs, now);
+    if (this.#hasStarted && lateMs > STALL_MS_MIN) {
+      this.#links.discountPause(lateMs, now);
+      this.#calls.queued.paused(lateMs, now.monoMs);
+    }
     this.#hasStarted = true;
     this.#links.tick(now, out);
     this.#calls.tick(now, out);

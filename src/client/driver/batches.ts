@@ -8,7 +8,6 @@
 import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { queueMicrotask, setImmediate } from "../../io/time/real-timers.ts";
-import type { ClientCore } from "../core/client-core.ts";
 import type { ClientInput, GetOptions } from "../core/contract/state-machine-types.ts";
 import { GROUP_READS_MAX } from "../core/requests/read-group.ts";
 import type { CoreRunner } from "./core-runner.ts";
@@ -45,15 +44,13 @@ export interface BatchesPorts {
 }
 
 export class Batches {
-  readonly #core: ClientCore;
   readonly #runner: CoreRunner;
   readonly #calls: PendingCalls;
   readonly #increments: IncrementCoalescer;
   #readBatch: ReadBatch | undefined;
   readonly #startedInTurn: StartedBatch[] = [];
 
-  constructor(core: ClientCore, ports: BatchesPorts) {
-    this.#core = core;
+  constructor(ports: BatchesPorts) {
     this.#runner = ports.runner;
     this.#calls = ports.calls;
     this.#increments = new IncrementCoalescer(ports.startWrite);
@@ -90,11 +87,9 @@ export class Batches {
     if (batch === undefined) return;
     this.#readBatch = undefined;
     const now = readNow();
-    const { get, timeoutMs } = batch;
+    const { get, timeoutMs, keys, waiters } = batch;
     const deadlineMs = now.monoMs + timeoutMs;
-    const { keys, waiters } = this.#core.mayRefuse ? this.#refuseSome(batch, deadlineMs, now) : batch;
-    if (keys.length === 0) return;
-    const callId = this.enterGets({ keys, get, deadlineMs, neverShed: false }, waiters, now);
+    const callId = this.enterGets({ keys, get, deadlineMs, priority: "single" }, waiters, now);
     const started = { callId, count: keys.length, startMs: now.monoMs, timeoutMs };
     if (this.#startedInTurn.push(started) === 1) setImmediate(this.#onTurnEnd);
   };
@@ -118,21 +113,6 @@ export class Batches {
     for (const waiter of waiters) this.#calls.enter(waiter);
     this.#runner.feed({ kind: "gets", callId, ...gets }, now);
     return callId;
-  }
-
-  /** Load shedding: rejects the reads whose node is overloaded, and returns the remaining reads. */
-  #refuseSome({ get, keys, waiters }: ReadBatch, deadlineMs: number, now: Now) {
-    const left = { keys: [] as string[], waiters: [] as Waiter[] };
-    for (const [index, key] of keys.entries()) {
-      const refusal = this.#core.refusalOf({ kind: "get", key, ...get }, deadlineMs, now.monoMs);
-      if (refusal !== undefined) {
-        this.#calls.refuse(waiters[index]!, refusal);
-      } else {
-        left.keys.push(key);
-        left.waiters.push(waiters[index]!);
-      }
-    }
-    return left;
   }
 }
 

@@ -6,11 +6,11 @@ import {
   type CacheErrorOptions,
   cacheErrorWithoutStack,
 } from "../../base/errors.ts";
-import { RETRY_AFTER_MS } from "../core/requests/load-shedding.ts";
+import { RETRY_AFTER_MS } from "../../core/shared/failover-timing.ts";
 
 /**
  * Adds a default `retryAfterMs` to an ERR_OVERLOADED that has none, because callers rely on that field. It is
- * missing if this client rejected the call itself, or if a node rejected a forwarded request.
+ * missing if a node rejected a forwarded request.
  */
 export function withRetryAfter(error: CacheError): CacheError {
   const { code, message, details, cause, applied } = error;

@@ -1,4 +1,4 @@
-// The entry point of every call of a client: passes the call through the near cache and load shedding, and
+// The entry point of every call of a client: passes the call through the near cache, and
 // starts it in the client's state machine (the core). Also closes the client. The files beside it run the
 // core, batch reads, deliver results and make the first connection.
 
@@ -32,9 +32,9 @@ import type { IncrementRequest } from "./increment-coalescer.ts";
 import { distancesFrom } from "./member-distance.ts";
 import type { NearLayer } from "./near-layer.ts";
 import { PendingCalls } from "./pending-calls.ts";
-import { SingleWaiter, type Waiter } from "./waiters.ts";
+import { type Scheduling, SingleWaiter, type Waiter } from "./waiters.ts";
 
-export interface CallLimits extends Pick<Waiter, "isSubCall" | "neverShed"> {
+export interface CallLimits extends Scheduling {
   /** The call's deadline on the monotonic clock. */
   readonly deadlineMs: number;
   readonly signal?: AbortSignal | undefined;
@@ -84,7 +84,7 @@ export class ClientDriver {
     });
     const calls = new PendingCalls(scheduler, firstConnection, options.isUnref);
     const runner = new CoreRunner(core, { connections, scheduler, calls, firstConnection });
-    const batches = new Batches(core, { runner, calls, startWrite: (...call) => this.startWithin(...call) });
+    const batches = new Batches({ runner, calls, startWrite: (...call) => this.startWithin(...call) });
 
     this.options = options;
     this.hashes = hashes;
@@ -178,7 +178,7 @@ export class ClientDriver {
     return this.core.recentWrites.includes(key, fastMonotonicMs()) ? undefined : ownNode.read(key, get.want);
   }
 
-  /** Starts one read per key, without load shedding. Returns the first call ID; 0 if the client is closed. */
+  /** Starts the reads of a bulk call. Returns the first call ID; 0 if the client is closed. */
   startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
     this.#batches.flush();
     const { near } = this;
@@ -186,7 +186,7 @@ export class ClientDriver {
       near === undefined
         ? callers
         : callers.map((caller, index) => near.reading(gets.keys[index]!, gets.get, caller));
-    if (!this.#runner.isOver) return this.#batches.enterGets({ ...gets, neverShed: true }, waiters);
+    if (!this.#runner.isOver) return this.#batches.enterGets({ ...gets, priority: "bulk" }, waiters);
     for (const waiter of waiters) this.#calls.refuse(waiter, closedError());
     return 0;
   }
@@ -198,25 +198,12 @@ export class ClientDriver {
   /** As {@link ClientDriver.start} with a deadline `timeoutMs` from now. */
   startWithin(request: CallRequest, timeoutMs: number, caller: Waiter): void {
     this.#batches.flush();
-    if (this.isClosed || this.#runner.isStepping) {
-      this.start(request, this.nowMs() + timeoutMs, caller);
-      return;
-    }
-    const waiter = this.#near?.calling(request, caller) ?? caller;
     const now = readNow();
-    const deadlineMs = now.monoMs + timeoutMs;
-    const neverShed = waiter.neverShed === true;
-    const refusal = neverShed ? undefined : this.core.refusalOf(request, deadlineMs, now.monoMs);
-    if (refusal !== undefined) {
-      this.#calls.refuse(waiter, refusal);
-      return;
-    }
-    const callId = this.#calls.enter(waiter);
-    this.#runner.run({ kind: "call", callId, request, deadlineMs, neverShed }, now);
+    this.start(request, now.monoMs + timeoutMs, caller, now);
   }
 
   /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */
-  start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
+  start(request: CallRequest, deadlineMs: number, caller: Waiter, now?: Now): number {
     this.#batches.flush();
     const waiter = this.#near?.calling(request, caller) ?? caller;
     if (this.#runner.isOver || (this.isClosed && waiter.isSubCall !== true)) {
@@ -225,7 +212,8 @@ export class ClientDriver {
       return this.#calls.skipId();
     }
     const callId = this.#calls.enter(waiter);
-    this.#runner.feed({ kind: "call", callId, request, deadlineMs, neverShed: waiter.neverShed === true });
+    const { priority, isPatient } = caller;
+    this.#runner.feed({ kind: "call", callId, request, deadlineMs, priority, isPatient }, now);
     return callId;
   }
 

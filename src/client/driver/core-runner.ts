@@ -55,10 +55,6 @@ export class CoreRunner {
     this.#ports = ports;
   }
 
-  get isStepping(): boolean {
-    return this.#isStepping;
-  }
-
   /** Whether the core has been closed and accepts no more inputs. */
   get isOver(): boolean {
     return this.#isOver;
@@ -70,13 +66,12 @@ export class CoreRunner {
    */
   feed(input: ClientInput, now?: Now): void {
     if (this.#isOver) return;
-    if (!this.#isStepping) this.run(input, now ?? readNow());
+    if (!this.#isStepping) this.#run(input, now ?? readNow());
     else if (this.#inputs.push(input) > PENDING_MAX)
       throw new Error("Infinite loop in the client: handling one event keeps queueing more events");
   }
 
-  /** Like {@link CoreRunner.feed}, but the caller must ensure that the runner is idle and not closed. */
-  run(first: ClientInput, firstNow: Now): void {
+  #run(first: ClientInput, firstNow: Now): void {
     const isNewTurn = this.#ports.scheduler.enterTurn(firstNow.monoMs);
     const wasBlocked = !isNewTurn && firstNow.monoMs - this.#lastInputMs > BLOCKED_MS;
     this.#lastInputMs = firstNow.monoMs;

@@ -2,15 +2,17 @@
 
 import type { CacheError } from "../../base/errors.ts";
 import type { Outcome } from "../../core/messages/values.ts";
-import type { CallReply } from "../core/contract/state-machine-types.ts";
+import type { CallReply, Priority } from "../core/contract/state-machine-types.ts";
 import type { Decode } from "../values/value-codec.ts";
 
 export type CallResult = CallReply | CacheError;
 
 /** Receives the result of a call once, unless the call was cancelled. */
 export interface Waiter {
-  /** Exempts the call from load shedding, for callers that limit their own concurrency. @default false */
-  readonly neverShed?: boolean;
+  /** @default "single" */
+  readonly priority?: Priority | undefined;
+  /** Whether the timeout starts again while the call waits behind this client's other calls. */
+  readonly isPatient?: boolean | undefined;
   /** Whether the call is part of a larger, running operation. Such a call may start during `close`. */
   readonly isSubCall?: boolean;
   /** @param address For a read: the node that answered. */
@@ -19,20 +21,25 @@ export interface Waiter {
   cancelled?(): void;
 }
 
+/** How a call is scheduled. */
+export type Scheduling = Pick<Waiter, "isSubCall" | "priority" | "isPatient">;
+
 /** Settles a promise with the reply of one call. */
 export class SingleWaiter implements Waiter {
   readonly isSubCall: boolean;
-  readonly neverShed: boolean;
+  readonly priority: Priority;
+  readonly isPatient: boolean;
   readonly #resolve: (reply: CallReply) => void;
   readonly #reject: (error: unknown) => void;
 
   constructor(
     resolve: (reply: CallReply) => void,
     reject: (error: unknown) => void,
-    { isSubCall = false, neverShed = false }: Pick<Waiter, "isSubCall" | "neverShed"> = {},
+    { isSubCall = false, priority = "single", isPatient = false }: Scheduling = {},
   ) {
     this.isSubCall = isSubCall;
-    this.neverShed = neverShed;
+    this.priority = priority;
+    this.isPatient = isPatient;
     this.#resolve = resolve;
     this.#reject = reject;
   }

@@ -22,8 +22,8 @@ import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
 import { updateOf } from "../messages/topology-updates.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { MajorityLossRecovery } from "../recovery/majority-loss-recovery.ts";
-import { REQUEST_KINDS } from "../requests/request-kinds.ts";
-import { isFromLoader } from "../shared/entry-metadata.ts";
+import { isNeverShed } from "../requests/request-kinds.ts";
+import { RETRY_AFTER_MS } from "../shared/failover-timing.ts";
 import type { ClientHandle, Input, Now } from "../state-machine.ts";
 import type { ChangeLog } from "../store/change-log.ts";
 import { AdmissionControl } from "./admission-control.ts";
@@ -48,19 +48,10 @@ export interface ClientDispatcherParts {
   readonly changes: ChangeLog | undefined;
 }
 
-/**
- * Whether the request is exempt from load shedding, as heartbeats are. Operator commands are exempt. So are
- * requests that reduce load, such as releasing a load lease or storing a freshly loaded value.
- */
-function isNeverShed(request: ClientRequest): boolean {
-  if (REQUEST_KINDS[request.kind].isNeverShed) return true;
-  return request.kind === "write" && request.change.type === "put" && isFromLoader(request.change);
-}
-
 /** Dispatches client requests and publishes the topology. */
 export class ClientDispatcher {
   readonly #parts: ClientDispatcherParts;
-  readonly #admission = new AdmissionControl();
+  readonly admission = new AdmissionControl();
   /** The topology last sent to all clients; `undefined` until the first client connects. */
   #published: Topology | undefined;
   #isTopologyStale = false;
@@ -74,7 +65,7 @@ export class ClientDispatcher {
 
   /** Whether client requests were delayed recently, so that background work should slow down. */
   isBusy(now: Now): boolean {
-    return this.#admission.isBusy(now.monoMs);
+    return this.admission.isBusy(now.monoMs);
   }
 
   /** Whether a client request arrived recently, directly or through another node. */
@@ -84,16 +75,6 @@ export class ClientDispatcher {
 
   noteServed(now: Now): void {
     this.#servedMs = now.monoMs;
-  }
-
-  /** After a pause of this process, the requests that have queued are no sign of overload. */
-  stalled(): void {
-    this.#admission.stalled();
-  }
-
-  /** Tells admission control that the CPU quota has paused this process. */
-  throttled(now: Now): void {
-    this.#admission.throttled(now.monoMs);
   }
 
   opened(client: ClientHandle): void {
@@ -234,9 +215,9 @@ export class ClientDispatcher {
     realNow: Now,
   ): boolean {
     if (waitedMs === undefined) return false;
-    const retryAfterMs = this.#admission.consider(waitedMs, now.monoMs);
+    const isRefused = this.admission.refuses({ client, count: requests.length, waitedMs }, now.monoMs);
     this.#noteOverload(waitedMs);
-    if (retryAfterMs === 0) return false;
+    if (!isRefused) return false;
     const ids: number[] = [];
     for (const request of requests) {
       if (request.kind === "ping" || isNeverShed(request)) this.request(client, request, now, realNow);
@@ -244,14 +225,14 @@ export class ClientDispatcher {
     }
     for (let start = 0; start < ids.length; start += REFUSED_IDS_MAX) {
       const some = ids.slice(start, start + REFUSED_IDS_MAX);
-      this.#parts.outbox.reply(client, { kind: "overloaded", ids: some, retryAfterMs });
+      this.#parts.outbox.reply(client, { kind: "overloaded", ids: some, retryAfterMs: RETRY_AFTER_MS });
     }
     return true;
   }
 
   /** Periodic check: ends load shedding if the delay is low, and times out unconfirmed fast-path writes. */
   review(now: Now): void {
-    this.#admission.review(now.monoMs);
+    this.admission.review(now.monoMs);
     this.#parts.coordinator.direct.review(now);
     this.#noteOverload(0);
   }
@@ -291,7 +272,7 @@ export class ClientDispatcher {
   }
 
   #noteOverload(waitedMs: number): void {
-    const isOverloaded = this.#admission.isRefusing;
+    const isOverloaded = this.admission.isRefusing;
     if (isOverloaded === this.#isOverloaded) return;
     this.#isOverloaded = isOverloaded;
     this.#parts.outbox.event({ type: "overload", isOverloaded, waitedMs: Math.round(waitedMs) });

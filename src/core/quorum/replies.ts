@@ -6,10 +6,8 @@ import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Forwarded } from "../messages/forwarding.ts";
 import type { ClientReply } from "../messages/replies.ts";
+import { RETRY_AFTER_MS } from "../shared/failover-timing.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
-
-/** How long a client is asked to wait after its request was shed. */
-const RETRY_AFTER_MS = 100;
 
 export type ReplyTo =
   | { readonly type: "client"; readonly client: ClientHandle; readonly id: number }

@@ -24,6 +24,7 @@ import {
 } from "../messages/capabilities.ts";
 import type { ClientReply } from "../messages/replies.ts";
 import type { ClientRequest } from "../messages/requests.ts";
+import { isFromLoader, isLock } from "../shared/entry-metadata.ts";
 import {
   anyUser,
   changeCluster,
@@ -116,6 +117,14 @@ export const REQUEST_KINDS: { readonly [R in ClientRequest as R["kind"]]: Reques
   use: { ...NOTICE, capability: PURGES },
   ping: { ...NOTICE, reply: "pong" },
 };
+
+/** Whether an overloaded node still serves the request. That includes storing a load, and renewing a lock. */
+export function isNeverShed(request: ClientRequest): boolean {
+  if (request.kind !== "write") return REQUEST_KINDS[request.kind].isNeverShed === true;
+  const { change } = request;
+  if (change.type === "put") return isFromLoader(change);
+  return change.type === "set" && change.condition === "version" && isLock(change);
+}
 
 /** The action of the request that the grants do not allow; `undefined` if they allow it. */
 export function forbiddenAction(request: ClientRequest, grants: Grants): string | undefined {

@@ -1,43 +1,42 @@
-// Round-robin scheduling for connections with large replies, a few of which could starve the event loop.
+// Round-robin scheduling of work that could starve the event loop.
 //
-// In each loop turn, waiting connections run in FIFO order until a byte budget is spent; the rest run in the
-// next turn. So a hundred readers of large values delay other clients no more than one does. While the
-// server's buffered replies exceed their memory limit, no waiting connection runs.
+// In each turn of the loop, waiting steps run in FIFO order until a time budget is spent; the rest run in the
+// next turn. So a hundred heavy connections delay other clients no more than one does.
 
+import { monotonicMs } from "../time/clock.ts";
 import { setImmediate, setTimeout } from "../time/real-timers.ts";
 
-/** The budget of reply bytes per event loop turn. Copying and sending this much takes under 0.5 ms. */
-const TURN_BYTES = 256 * 1024;
-/**
- * The most connections served per event loop turn. The limit on reply bytes per turn is not enough, because
- * it does not count replies that are produced asynchronously.
- */
+/** The budget of one turn. A turn's own cost, a poll and a frame to each peer, is a tenth of it. */
+export const TURN_MS = 1;
+/** Time alone is no limit for steps whose work is done later, such as replies that come from other nodes. */
 const TURN_STEPS_MAX = 64;
-
-/** While `isBlocked` returns true, the scheduler calls it again at this interval. */
+/** While only blocked steps wait, the scheduler looks again at this interval. */
 const BLOCKED_POLL_MS = 25;
 
-/** A queued callback: handles some of one connection's requests, and returns the size of the replies. */
-export type Step = () => number;
+export interface Step {
+  run(): void;
+  /** Whether the step must wait for now, as when reply buffers are full. */
+  isBlocked?(): boolean;
+}
 
-/** Serves waiting connections in FIFO order, up to a budget of bytes and connections per event loop turn. */
 export class RoundRobinScheduler {
-  readonly #isBlocked: () => boolean;
+  readonly nowMs: () => number;
+  readonly #stepsMax: number;
   readonly #waiting = new Set<Step>();
   #isDue = false;
+  #poll: NodeJS.Timeout | undefined;
 
-  /** @param isBlocked Whether all connections must wait for now, as when reply buffers are full. */
-  constructor(isBlocked: () => boolean = () => false) {
-    this.#isBlocked = isBlocked;
+  constructor({ stepsMax = TURN_STEPS_MAX, nowMs = monotonicMs } = {}) {
+    this.#stepsMax = stepsMax;
+    this.nowMs = nowMs;
   }
 
-  /** Queues a connection's callback for a later event loop turn. Does nothing if it is already queued. */
+  /** Queues a step for a later event loop turn. Does nothing if it is already queued. */
   next(step: Step): void {
     this.#waiting.add(step);
     this.#schedule();
   }
 
-  /** Removes a connection's callback from the queue. */
   leave(step: Step): void {
     this.#waiting.delete(step);
   }
@@ -50,20 +49,22 @@ export class RoundRobinScheduler {
   }
 
   readonly #onTurn = (): void => {
-    this.#isDue = false;
-    let bytes = 0;
+    const endMs = this.nowMs() + TURN_MS;
     let steps = 0;
-    if (this.#waiting.size > 0 && this.#isBlocked()) {
-      this.#isDue = true;
-      setTimeout(this.#onTurn, BLOCKED_POLL_MS).unref();
-      return;
-    }
-    // A callback that queues itself again is added at the end of this set, so the others run first.
+    // A step that queues itself again is added at the end of this set, so the others run first.
     for (const step of this.#waiting) {
+      if (step.isBlocked?.() === true) continue;
       this.#waiting.delete(step);
-      bytes += step();
-      if (bytes >= TURN_BYTES || ++steps >= TURN_STEPS_MAX) break;
+      step.run();
+      if (++steps >= this.#stepsMax || this.nowMs() >= endMs) break;
     }
+    this.#isDue = false;
+    if (steps > 0) this.#schedule();
+    else if (this.#waiting.size > 0) this.#poll ??= setTimeout(this.#onPoll, BLOCKED_POLL_MS).unref();
+  };
+
+  readonly #onPoll = (): void => {
+    this.#poll = undefined;
     this.#schedule();
   };
 }

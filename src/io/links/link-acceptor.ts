@@ -52,6 +52,8 @@ export interface AcceptorOptions {
   readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
   /** Orders the input of clients after that of other nodes. @default none */
   readonly barrier?: ReadBarrier | undefined;
+  /** The turns that heavy clients take, together with those of other ports. @default its own */
+  readonly turns?: RoundRobinScheduler | undefined;
   /** Returns the limit for which the connection from `host:port` is refused. @default none */
   readonly maybeRefuse?: (remoteAddress: string, isClient: boolean) => ConnectionLimit | undefined;
   readonly onLink: (link: Link) => LinkHandlers;
@@ -79,11 +81,12 @@ export class LinkAcceptor {
   readonly #unread: OutputBufferLimit;
   readonly #unfinished: PartialFrameLimit;
   #pollTimer: NodeJS.Timeout | undefined;
-  readonly #roundRobin = new RoundRobinScheduler(() => this.#unread.isFull());
+  readonly #roundRobin: RoundRobinScheduler;
   #isClosed = false;
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
+    this.#roundRobin = options.turns ?? new RoundRobinScheduler();
     this.#limits = options.limits ?? resolveLinkLimits();
     this.#unread = new OutputBufferLimit(this.#limits.unreadBytesMax, () => monotonicMs());
     this.#unfinished = new PartialFrameLimit(this.#limits.unfinishedBytesMax);

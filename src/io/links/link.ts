@@ -101,9 +101,10 @@ export interface Link {
 export interface LinkHandlers {
   /**
    * Receives one frame's validated messages, in order. Their byte arrays are views of the frame. Copy bytes
-   * that you store, or the whole frame stays in memory.
+   * that you store, or the whole frame stays in memory. `waitedMs` is how long a client's requests have
+   * waited for their turn.
    */
-  onMessages(messages: readonly Message[]): void;
+  onMessages(messages: readonly Message[], waitedMs?: number): void;
   /**
    * Called exactly once, with this side's reason ("closed", "terminated", "protocol: ...", "slow reader") or
    * else the peer's reason, if known.

@@ -7,7 +7,7 @@
 //   that wait, each small frame of replies would trigger another small frame of requests. The wait doubles
 //   while the node stays silent, so a node that is short of CPU time gets fewer, larger frames. So does one
 //   whose replies are late (`pace`). A full batch is sent at once, to keep the node busy.
-// - Replies to a client: as soon as all requests in the client's frame have been handled.
+// - Replies to a client: as soon as its waiting requests have been handled, or its time is up.
 // - Between nodes: at the end of the turn, since much of a turn's work goes to the same few links.
 //
 // The end of a turn is its check phase (`setImmediate`), after all callbacks and promise continuations and
@@ -15,11 +15,8 @@
 //
 // Bounds:
 // - A slow reader is disconnected when more than `outputBytesMax` is buffered for it.
-// - Backpressure: a node stops reading a client's requests while over 1 MiB of replies is buffered, and
-//   delivers large batches in portions. A client that asks for a lot is served as fast as it reads, instead
-//   of being disconnected.
-// - Connections with large replies are scheduled round-robin (`round-robin-scheduler.ts`), and share one
-//   limit on buffered output (`output-buffer-limit.ts`).
+// - Backpressure: a node handles none of a client's requests while over 1 MiB of replies is buffered
+//   (`request-inbox.ts`). All clients share one limit on buffered output (`output-buffer-limit.ts`).
 
 import type { Socket } from "node:net";
 import type WebSocket from "ws";
@@ -28,13 +25,12 @@ import { decodeFrame, encodeFrame, releaseFrame } from "../../wire/codec.ts";
 import type { FrameCost } from "../../wire/field-codecs.ts";
 import { FRAME_ITEMS_MAX, type LinkLimits } from "../../wire/limits.ts";
 import { costOf } from "../../wire/schema.ts";
-import type { OutputBufferLimit } from "../flow-control/output-buffer-limit.ts";
 import type { Writer } from "../flow-control/partial-frame-limit.ts";
 import type { ReadBarrier } from "../flow-control/read-barrier.ts";
-import type { RoundRobinScheduler } from "../flow-control/round-robin-scheduler.ts";
 import { watchTransfers } from "../flow-control/transfer-progress.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../time/real-timers.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
+import { RequestInbox, type Sharing } from "./request-inbox.ts";
 import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
 
 /** Close codes of RFC 6455, section 7.4.1. */
@@ -55,13 +51,6 @@ const OUTPUT_HIGH_BYTES = 1024 * 1024;
 const OUTPUT_LOW_BYTES = 256 * 1024;
 /** Buffered output below this size does not count towards the node's limit for all connections. */
 const UNREAD_BYTES_MIN = 16 * 1024;
-
-// The most client requests that a node handles before it checks again whether the send buffer has room.
-const PORTION_MESSAGES_MAX = 1_024;
-/** Connections with replies above this size take turns (round-robin), so they cannot delay other clients. */
-const LARGE_REPLY_BYTES = 64 * 1024;
-/** Decay factor, per reply, of the remembered peak reply size. */
-const REPLY_PEAK_DECAY = 0.95;
 
 /** With this many requests queued, a client sends them without waiting for replies to its last frame. */
 const BATCH_MESSAGES = 64;
@@ -100,7 +89,7 @@ export interface LinkParts {
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
   /** The scheduler and send buffer limit shared by a node's links to clients; `undefined` on other links. */
-  readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
+  readonly sharing: Sharing | undefined;
   /** Set on a node's links to clients. */
   readonly barrier?: ReadBarrier | undefined;
   /** Whether this side has opened the connection. */
@@ -126,7 +115,7 @@ export class WebSocketLink implements Link, Writer {
   #queuedBytes = 0;
   #queuedItems = 0;
   #isFlushDue = false;
-  /** Whether {@link #receive} is running, which flushes the queue when it ends. */
+  /** Whether received messages are being handled. The queue is flushed afterwards. */
   #isReceiving = false;
   /** The socket's `bytesRead` at the end of the last complete frame. */
   #bytesReadBefore: number;
@@ -134,12 +123,8 @@ export class WebSocketLink implements Link, Writer {
   #unanswered = 0;
   #batchDelayMs = BATCH_DELAY_MS_MIN;
   #batchTimer: NodeJS.Timeout | undefined;
-  #portion = 1;
-  /** The size of the largest recent reply to a read, used to predict reply sizes. Decays with each read. */
-  #replyBytesPeak = 0;
-  /** Client requests that were received but not yet handled, because the send buffer is full. */
-  #inbox: readonly Message[] = [];
-  #isDelivering = false;
+  /** Set on a node's links to clients. */
+  readonly #inbox: RequestInbox | undefined;
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
@@ -148,6 +133,17 @@ export class WebSocketLink implements Link, Writer {
     this.remote = parts.remote;
     this.remoteAddress = `${parts.socket.remoteAddress ?? "unknown"}:${parts.socket.remotePort ?? 0}`;
     this.#bytesReadBefore = parts.socket.bytesRead;
+    this.#inbox =
+      parts.sharing &&
+      new RequestInbox(parts.sharing, {
+        decode: (frame) => this.#decode(frame),
+        handle: (requests, waitedMs) => this.#handle(requests, waitedMs),
+        hasRoom: () => this.#hasRoom(),
+        rest: (isPaused) => {
+          this.#setPaused(isPaused);
+          this.flush();
+        },
+      });
   }
 
   /** Starts receiving. Calls `onLink` first, so that no message arrives before the handlers are set. */
@@ -191,8 +187,7 @@ export class WebSocketLink implements Link, Writer {
   send(message: Message): void {
     if (this.#state !== "open") return;
     const { bytes, items } = costOf(message);
-    if (message.kind === "got")
-      this.#replyBytesPeak = Math.max(bytes, REPLY_PEAK_DECAY * this.#replyBytesPeak);
+    if (message.kind === "got") this.#inbox?.noteReply(bytes);
     const count = this.#queue.push(message);
     this.#queuedBytes += bytes;
     this.#queuedItems += items;
@@ -330,78 +325,41 @@ export class WebSocketLink implements Link, Writer {
   /** The OS has accepted a frame, so there may be room for more replies. */
   readonly #onSent = (): void => {
     this.#noteUnread();
-    if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#scheduleDelivery();
+    if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#inbox?.resume();
   };
 
   #receive(data: Uint8Array, isBinary: boolean): void {
     if (this.#state !== "open") return;
-    // Reading `bytesRead` is slow, so do it only where it is needed: on a node's connections to clients.
-    if (this.#parts.sharing !== undefined) this.#bytesReadBefore = this.#parts.socket.bytesRead;
-    this.#unanswered = 0;
-    this.#batchDelayMs = BATCH_DELAY_MS_MIN;
-    this.#isReceiving = true;
-    this.#take(data, isBinary);
-    this.#isReceiving = false;
-    if (this.#queue.length === 0) return;
-    if (this.#parts.sharing !== undefined) this.flush();
-    // Except on a node's link to a client, send later, so that further outgoing messages can share the frame.
-    else if (!this.#isFlushDue) this.#scheduleFlush();
-  }
-
-  #take(data: Uint8Array, isBinary: boolean): void {
     if (!isBinary) {
       this.#close(CLOSE_CODES.notBinary, "protocol: a text frame");
       return;
     }
-    const decoded = decodeFrame(data, { path: this.path, from: this.remote.role });
-    if (!decoded.ok) {
-      this.#close(CLOSE_CODES.protocolError, `protocol: ${decoded.reason}`);
-    } else if (this.#parts.sharing !== undefined) {
-      if (this.#inbox.length === 0) this.#inbox = decoded.messages;
-      else this.#inbox = [...this.#inbox, ...decoded.messages];
-      this.#scheduleDelivery();
-    } else if (decoded.messages.length > 0) {
-      this.#handlers?.onMessages(decoded.messages);
-    }
-  }
-
-  #hasLargeReplies(): boolean {
-    return this.#replyBytesPeak > LARGE_REPLY_BYTES;
-  }
-
-  /** Handles the received requests: at once, or in this link's round-robin turn if its replies are large. */
-  #scheduleDelivery(): void {
-    const { sharing } = this.#parts;
-    if (sharing === undefined || !this.#hasLargeReplies()) {
-      this.#deliver();
+    if (this.#inbox !== undefined) {
+      // Reading `bytesRead` is slow, so do it only where it is needed: on a node's connections to clients.
+      this.#bytesReadBefore = this.#parts.socket.bytesRead;
+      this.#inbox.add(data);
       return;
     }
-    // Stop reading until the round-robin scheduler runs this link.
-    this.#setPaused(true);
-    sharing.turns.next(this.#deliver);
+    this.#unanswered = 0;
+    this.#batchDelayMs = BATCH_DELAY_MS_MIN;
+    const messages = this.#decode(data);
+    if (messages.length > 0) this.#handle(messages, 0);
+    // Send later, so that further outgoing messages can share the frame.
+    if (this.#queue.length > 0 && !this.#isFlushDue) this.#scheduleFlush();
   }
 
-  /** Hands received requests to the node while the send buffer has room. Returns the bytes of the replies. */
-  readonly #deliver = (): number => {
-    if (this.#isDelivering || this.#state !== "open") return 0;
-    this.#isDelivering = true;
-    const bytesBefore = this.#queuedBytes;
-    let start = 0;
-    do {
-      if (start >= this.#inbox.length || !this.#hasRoom()) break;
-      const isAll = start === 0 && this.#inbox.length <= this.#portion;
-      const portion = isAll ? this.#inbox : this.#inbox.slice(start, start + this.#portion);
-      start += portion.length;
-      this.#handlers?.onMessages(portion);
-      this.#choosePortion();
-    } while (!this.#hasLargeReplies());
-    this.#inbox = start < this.#inbox.length ? this.#inbox.slice(start) : NO_MESSAGES;
-    this.#isDelivering = false;
-    const bytes = this.#queuedBytes - bytesBefore;
-    if (this.#inbox.length > 0 && this.#hasRoom()) this.#scheduleDelivery();
-    else this.#setPaused(this.#inbox.length > 0 || !this.#hasRoom());
-    return bytes;
-  };
+  #decode(data: Uint8Array): readonly Message[] {
+    const decoded = decodeFrame(data, { path: this.path, from: this.remote.role });
+    if (decoded.ok) return decoded.messages;
+    this.#close(CLOSE_CODES.protocolError, `protocol: ${decoded.reason}`);
+    return [];
+  }
+
+  #handle(messages: readonly Message[], waitedMs: number): void {
+    this.#isReceiving = true;
+    this.#handlers?.onMessages(messages, waitedMs);
+    this.#isReceiving = false;
+  }
 
   #hasRoom(): boolean {
     if (this.#state !== "open") return false;
@@ -410,15 +368,6 @@ export class WebSocketLink implements Link, Writer {
       bytes <= UNREAD_BYTES_MIN ||
       (bytes <= OUTPUT_HIGH_BYTES && this.#parts.sharing?.unread.isFull() !== true)
     );
-  }
-
-  /**
-   * Sets how many requests to handle next: few enough for their replies to fit the send buffer, and at most
-   * twice as many as last time.
-   */
-  #choosePortion(): void {
-    const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#replyBytesPeak));
-    this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));
   }
 
   #setPaused(isPaused: boolean): void {
@@ -447,8 +396,7 @@ export class WebSocketLink implements Link, Writer {
     this.#queue = [];
     this.#queuedBytes = 0;
     this.#queuedItems = 0;
-    this.#inbox = NO_MESSAGES;
-    this.#parts.sharing?.turns.leave(this.#deliver);
+    this.#inbox?.clear();
     this.#noteUnread();
     this.#parts.socket.setTimeout(0, this.#onStalled);
     clearTimeout(this.#batchTimer);
@@ -456,6 +404,7 @@ export class WebSocketLink implements Link, Writer {
 
   #finish(reason: string): void {
     if (this.#state === "closed") return;
+    this.#inbox?.drain();
     this.#stopTraffic();
     this.#state = "closed";
     this.#parts.register?.delete(this);
@@ -464,7 +413,6 @@ export class WebSocketLink implements Link, Writer {
 }
 
 const NO_BARRIER: Pick<ReadBarrier, "pass"> = { pass: (handle) => handle() };
-const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 
 /** Length limit for a WebSocket close reason. The protocol allows 123 bytes, and our reasons are ASCII. */
 const CLOSE_REASON_MAX = 120;

@@ -16,6 +16,8 @@
 
 import type { Socket } from "node:net";
 import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
+import type { RoundRobinScheduler } from "../../io/flow-control/round-robin-scheduler.ts";
+import { TimeShare } from "../../io/flow-control/time-share.ts";
 import { OPEN_ACCESS } from "../../io/links/link.ts";
 import { fastMonotonicMs } from "../../io/time/clock.ts";
 import { clearTimeout, nextTurn, setTimeout } from "../../io/time/real-timers.ts";
@@ -49,6 +51,8 @@ import { type IntakePorts, RequestIntake, type Step } from "./request-intake.ts"
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */
 const RUNNING_MAX = 512;
+/** A connection checks whether it has used its share of the node's time after this many steps. */
+const STEPS_PER_CHECK = 32;
 /** With this many requests waiting for their keys, the connection counts as waiting. */
 const WAITING_HIGH = 32;
 /** Backpressure: with more unsent reply bytes than this, the connection starts no new requests. */
@@ -71,6 +75,9 @@ const UNAUTHENTICATED_LIMITS: RequestLimits = {
 export interface ConnectionPorts extends IntakePorts {
   readonly backlog: PushBacklog;
   readonly barrier: Pick<ReadBarrier, "pass">;
+  readonly turns: RoundRobinScheduler;
+  /** Reports commands that have been read, and how long they waited for the connection's turn. */
+  onRead(count: number, waitedMs: number): void;
   readonly stalls: StallCheck;
   readonly reconnects: ReconnectPolicy;
   readonly batches: BatchPolicy;
@@ -110,6 +117,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #sinceMs: number;
   readonly #lookups: SharedLookups;
   readonly #holdUps: HoldUpMeter;
+  readonly #share: TimeShare;
   /** Bytes received so far, and how many had been received at the latest outage (invariant 5). */
   #receivedBytes = 0;
   #outageBytes = 0;
@@ -157,6 +165,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     };
     this.#intake = new RequestIntake(this.session, parts, ports);
     this.#holdUps = new HoldUpMeter(ports.nowMs, (ms) => ports.onHeldUp(this, ms));
+    this.#share = new TimeShare(ports.turns, { serve: (isTurn) => this.#serve(isTurn) });
     this.#context = { session: this.session, services: ports.services };
     this.#parser = new RequestParser(ports.limits);
     this.#listen(socket);
@@ -304,18 +313,29 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 
   #process(): void {
-    const { stalls } = this.#ports;
+    this.#share.request();
+    if (this.#share.isWaiting) this.#readOrPause(!this.#ports.stalls.isReadingAhead);
+  }
+
+  #serve(isTurn: boolean): void {
+    const { stalls, services } = this.#ports;
+    if (isTurn) this.wake();
     if (stalls.isRunning() && (!stalls.isStarting || this.#early !== undefined)) {
       this.#readOrPause(!stalls.isReadingAhead);
       return;
     }
     this.#lookups.resume();
-    while (!this.#isClosed) {
+    const commandsBefore = services.counters.commandsTotal;
+    let hasTime = true;
+    for (let steps = 1; hasTime && !this.#isClosed; steps++) {
       const hasProgressed = this.#order.hasReady ? this.#maybeStartReady() : this.#maybeAdmitNext();
       if (!hasProgressed) break;
+      hasTime = steps % STEPS_PER_CHECK !== 0 || this.#share.hasTime();
     }
+    const count = services.counters.commandsTotal - commandsBefore;
+    if (count > 0) this.#ports.onRead(count, this.#share.waitedMs);
     this.#holdUps.update(this.#isWaitingForOrder());
-    this.#readOrPause(this.#isHeld || this.pending > 0 || this.#isOutputBackedUp());
+    this.#readOrPause(!hasTime || this.#isHeld || this.pending > 0 || this.#isOutputBackedUp());
   }
 
   #maybeStartReady(): boolean {
@@ -485,6 +505,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
 
   #forget(): void {
     const { pubSub, tracker } = this.#ports.services;
+    this.#share.leave();
     pubSub.forget(this.session);
     if (this.session.tracking !== undefined) tracker.turnOff(this.session);
     this.#ports.onClose(this);

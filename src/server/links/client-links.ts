@@ -9,7 +9,8 @@ import { TOPOLOGY_NEWS } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
-import { type MetricLabel, REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
+import { isNeverShed, type MetricLabel, REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
+import { RETRY_AFTER_MS } from "../../core/shared/failover-timing.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import type { Access, Link, LinkHandlers } from "../../io/links/link.ts";
 import type { RequestMetrics } from "../observability/request-metrics.ts";
@@ -68,8 +69,6 @@ interface CurrentBatch {
  * batch of requests that would exceed this limit is rejected. The client library's own limit is half of this.
  */
 export const CONNECTION_PENDING_MAX = 16_384;
-/** The retry delay sent to a client that exceeds {@link CONNECTION_PENDING_MAX}. */
-const RETRY_AFTER_MS = 100;
 
 /** Passes requests from client connections to the node's state machine, and sends the replies back. */
 export class ClientLinks {
@@ -93,6 +92,14 @@ export class ClientLinks {
     return this.#inFlightCount;
   }
 
+  /** The address of a connection and its user, for the log. */
+  describe(handle: ClientHandle | undefined): { readonly client?: string; readonly user?: string } {
+    const link = handle === undefined ? undefined : this.#clients.get(handle)?.link;
+    if (link === undefined) return {};
+    const { user } = link.remote.access;
+    return user === "" ? { client: link.remoteAddress } : { client: link.remoteAddress, user };
+  }
+
   /** Registers a link that a client opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const handle = ++this.#lastHandle;
@@ -100,7 +107,7 @@ export class ClientLinks {
     this.#clients.set(handle, client);
     this.#ports.feed({ kind: "clientOpened", client: handle });
     return {
-      onMessages: (messages) => this.#receive(handle, client, messages),
+      onMessages: (messages, waitedMs = 0) => this.#receive(handle, client, messages, waitedMs),
       onClose: () => this.#forget(handle),
       onOversized: (message) => this.#oversized(handle, message),
       onLargeWritten: (messages) => {
@@ -194,13 +201,14 @@ export class ClientLinks {
     for (const { link } of [...this.#clients.values()]) if (matches(link.remote.access)) link.close();
   }
 
-  #receive(handle: ClientHandle, client: Client, messages: readonly Message[]): void {
+  #receive(handle: ClientHandle, client: Client, messages: readonly Message[], inboxMs: number): void {
     // The cast is safe: on a client connection, the decoder accepts only requests.
     const received = this.#permitted(client, messages as readonly ClientRequest[]);
     const requests = this.#isDraining ? this.#refuse(client, received) : received;
     if (requests.length === 0) return;
     const sinceMs = this.#ports.nowMs();
-    const waitedMs = this.#ports.waitedMs(sinceMs);
+    const waitedMs = Math.max(inboxMs, this.#ports.waitedMs(sinceMs));
+    this.#ports.metrics.waited(waitedMs, requests.length);
     const firstKind = kindOf(requests[0]!);
     const batch: CurrentBatch = { handle, sinceMs, requests, firstKind, answered: [], kinds: undefined };
     this.#batch = batch;
@@ -215,14 +223,11 @@ export class ClientLinks {
     this.#noteUnanswered(handle, requests, batch);
   }
 
-  /**
-   * Rejects a batch of requests that exceeds the connection's in-flight limit. Pings, long polls for events
-   * and releases of leases are still handled.
-   */
+  /** Rejects a batch of requests that exceeds the connection's in-flight limit, apart from exempt ones. */
   #refuseExcess(handle: ClientHandle, client: Client, requests: readonly ClientRequest[]): void {
     const ids: number[] = [];
     for (const request of requests) {
-      if (request.kind === "ping" || request.kind === "poll" || request.kind === "release")
+      if (request.kind === "ping" || isNeverShed(request))
         this.#ports.feed({ kind: "client", client: handle, request });
       else ids.push(request.id);
     }

@@ -31,8 +31,6 @@ const UNAUTHENTICATED_MS_MAX = 4_500;
 const SWEEP_INTERVAL_MS = 250;
 /** Timed-out connections to close per event loop turn. Closing this many takes half a millisecond. */
 const CLOSES_MAX = 8;
-/** A new connection's cost for `RoundRobinScheduler`. It uses up the budget of a whole event loop turn. */
-const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
 const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
 /**
@@ -80,7 +78,7 @@ export class ConnectionGate {
   readonly #reserved = new Map<string, Unauthenticated & { readonly limit: ConnectionLimit }>();
   #servers = 0;
   /** Queues connections that have sent data, and passes one to the server per event loop turn. */
-  readonly #turns = new RoundRobinScheduler();
+  readonly #turns = new RoundRobinScheduler({ stepsMax: 1 });
   #open = 0;
   #timer: NodeJS.Timeout | undefined;
 
@@ -163,10 +161,10 @@ export class ConnectionGate {
       socket.destroy();
       return;
     }
-    this.#turns.next(() => {
-      if (socket.destroyed) return 0;
-      passToListeners();
-      return WHOLE_TURN;
+    this.#turns.next({
+      run: () => {
+        if (!socket.destroyed) passToListeners();
+      },
     });
   }
 

@@ -10,6 +10,7 @@ import {
   isConnectionLimit,
 } from "../../io/flow-control/connection-limits.ts";
 import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
+import type { RoundRobinScheduler } from "../../io/flow-control/round-robin-scheduler.ts";
 import {
   clientIdentity,
   type DialOptions,
@@ -49,6 +50,7 @@ export interface LinkEndpointSetup extends ConnectionBudget {
 export interface LinkEndpointPorts {
   readonly identity: Omit<LocalIdentity, "genesisId" | "generation" | "isWarm">;
   readonly barrier: ReadBarrier;
+  readonly turns: RoundRobinScheduler;
   /** The cluster ID; "" while unknown. */
   genesisId(): string;
   generation(): number;
@@ -101,6 +103,7 @@ export class LinkEndpoint {
       secret: () => this.#credentials.secrets,
       findUser: this.#credentials.findUser,
       barrier: ports.barrier,
+      turns: ports.turns,
       limits: {
         ...resolveLinkLimits(options.valueBytesMax),
         connectionsMax: setup.connectionsMax + setup.reservedMax,

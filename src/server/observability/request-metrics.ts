@@ -42,11 +42,38 @@ export const BUCKETS_MS = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000,
 ] as const;
 
+/** A histogram of durations. */
+class Durations {
+  /** Counts per bucket. An extra last bucket counts those above all bounds. */
+  readonly buckets = new Float64Array(BUCKETS_MS.length + 1);
+  #sumMs = 0;
+
+  add(ms: number, count: number): void {
+    let bucket = 0;
+    while (bucket < BUCKETS_MS.length && ms > BUCKETS_MS[bucket]!) bucket++;
+    this.buckets[bucket]! += count;
+    this.#sumMs += count * ms;
+  }
+
+  write(writer: MetricWriter, name: string, labels: Readonly<Record<string, string>>): void {
+    let count = 0;
+    for (const [index, inBucket] of this.buckets.entries()) {
+      count += inBucket;
+      const bound = BUCKETS_MS[index];
+      writer.sample(
+        `${name}_bucket`,
+        { ...labels, le: bound === undefined ? "+Inf" : `${bound / 1000}` },
+        count,
+      );
+    }
+    writer.sample(`${name}_sum`, labels, this.#sumMs / 1000);
+    writer.sample(`${name}_count`, labels, count);
+  }
+}
+
 interface KindMetrics {
   readonly outcomes: Float64Array;
-  /** Request counts per latency bucket. An extra last bucket counts those above all bounds. */
-  readonly buckets: Float64Array;
-  sumMs: number;
+  readonly times: Durations;
 }
 
 /** Totals over all kinds of request since the node started. */
@@ -61,17 +88,11 @@ export interface RequestTotals {
 
 export class RequestMetrics {
   readonly #kinds = new Map<string, KindMetrics>(
-    KINDS.map((kind) => [
-      kind,
-      {
-        outcomes: new Float64Array(OUTCOMES.length),
-        buckets: new Float64Array(BUCKETS_MS.length + 1),
-        sumMs: 0,
-      },
-    ]),
+    KINDS.map((kind) => [kind, { outcomes: new Float64Array(OUTCOMES.length), times: new Durations() }]),
   );
   readonly #outcomeIndex = new Map(OUTCOMES.map((outcome, index) => [outcome, index]));
 
+  readonly #delays = new Durations();
   readonly hotKeys = new HotKeys();
   #hits = 0;
   #misses = 0;
@@ -87,15 +108,17 @@ export class RequestMetrics {
     const index = this.#outcomeIndex.get(outcome);
     if (metrics === undefined || index === undefined) return;
     metrics.outcomes[index]! += 1;
-    let bucket = 0;
-    while (bucket < BUCKETS_MS.length && ms > BUCKETS_MS[bucket]!) bucket++;
-    metrics.buckets[bucket]! += 1;
-    metrics.sumMs += ms;
+    metrics.times.add(ms, 1);
+  }
+
+  /** Records how long `count` requests waited before the node began to handle them. */
+  waited(ms: number, count: number): void {
+    this.#delays.add(ms, count);
   }
 
   get totals(): RequestTotals {
     const kinds = [...this.#kinds.values()];
-    const timed = [...this.#kinds].flatMap(([kind, { buckets }]) => (WAITING.has(kind) ? [] : [buckets]));
+    const timed = [...this.#kinds].flatMap(([kind, { times }]) => (WAITING.has(kind) ? [] : [times.buckets]));
     const times = Array.from({ length: BUCKETS_MS.length + 1 }, (_, bucket) =>
       timed.reduce((sum, buckets) => sum + buckets[bucket]!, 0),
     );
@@ -120,16 +143,9 @@ export class RequestMetrics {
     this.hotKeys.write(writer, options);
     const name = "ringhold_request_seconds";
     writer.metric(name, "histogram", "Request latency within the node, from arrival to reply");
-    for (const [kind, { buckets, sumMs }] of this.#kinds) {
-      let count = 0;
-      for (const [index, inBucket] of buckets.entries()) {
-        count += inBucket;
-        const bound = BUCKETS_MS[index];
-        const le = bound === undefined ? "+Inf" : `${bound / 1000}`;
-        writer.sample(`${name}_bucket`, { kind, le }, count);
-      }
-      writer.sample(`${name}_sum`, { kind }, sumMs / 1000);
-      writer.sample(`${name}_count`, { kind }, count);
-    }
+    for (const [kind, { times }] of this.#kinds) times.write(writer, name, { kind });
+    const delay = "ringhold_queue_delay_seconds";
+    writer.metric(delay, "histogram", "How long client requests waited before the node handled them");
+    this.#delays.write(writer, delay, {});
   }
 }

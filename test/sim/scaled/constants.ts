@@ -33,7 +33,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/eviction/stale-value-check.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
 
   // Small client limits, so that calls often have to queue.
-  "src/client/core/flow-control/congestion-window.ts": { START: 2, BATCHING_SIZE: 1, SIZE_MIN: 1 },
+  "src/client/core/flow-control/congestion-window.ts": { SHARE: 2, SIZE_MIN: 1 },
   "src/client/features/bulk/bulk-operations.ts": { CLEARED_TOGETHER: 64 },
   "src/client/core/requests/read-group.ts": { GROUP_READS_MAX: 3 },
   "src/client/core/requests/fast-path-writes.ts": {

@@ -6,6 +6,7 @@ import type { Server, Socket } from "node:net";
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { Input } from "../../../src/core/state-machine.ts";
+import { RoundRobinScheduler } from "../../../src/io/flow-control/round-robin-scheduler.ts";
 import { REDIS_CLIENT_HANDLE } from "../../../src/redis/contract/internal-client-id.ts";
 import { RedisServerHandle } from "../../../src/redis/redis-server.ts";
 import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";
@@ -109,6 +110,8 @@ function wiringOf(node: NodeProcess, hashes: Hashes): RedisWiring {
     logger: { info: nothing, warn: nothing, error },
     credentials: { isSecured: false },
     gate: { attach: nothing, maybeRefuse: nothing, markAuthenticated: nothing },
+    turns: new RoundRobinScheduler(),
+    onRead: () => {},
     barrier: { pass: (work: () => void) => work() },
     tell: () => false,
     onDenied: nothing,

@@ -161,7 +161,12 @@ export type ClientInput =
       readonly capabilities?: readonly string[];
     }
   | { readonly kind: "progress"; readonly address: string }
-  | { readonly kind: "message"; readonly address: string; readonly message: ClientReply };
+  | {
+      readonly kind: "message";
+      readonly address: string;
+      readonly message: ClientReply;
+      readonly ownMs?: number;
+    };
 
 export type ClientEffect =
   | { readonly kind: "dial"; readonly address: string }

@@ -159,8 +159,9 @@ export class ClientProcess implements Endpoint {
       const address = this.#addressOf(connection);
       if (address === undefined) return;
       if (messages.length === 0) this.#step({ kind: "progress", address });
+      const ownMs = this.#env.connections.processors?.waitedMs(this);
       for (const message of messages) {
-        this.#step({ kind: "message", address, message: message as ClientReply });
+        this.#step({ kind: "message", address, message: message as ClientReply, ...(ownMs && { ownMs }) });
       }
     });
   }

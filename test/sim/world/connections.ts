@@ -422,7 +422,10 @@ export class Connections {
     const messages = this.#codec.decode(frame, connection.path, sender);
     const deliver = () => side.endpoint.received(connection, to, messages);
     if (this.processors === undefined) deliver();
-    else this.processors.receive(side.endpoint, { connectionId: connection.id, messages, deliver });
+    else {
+      const source = { connectionId: connection.id, isFromClient: sender === "client" };
+      this.processors.receive(side.endpoint, { atMs: this.#queue.nowMs, messages, deliver, ...source });
+    }
   }
 
   /** Answers a frame for an unknown connection with a RST, unless the host has no power. */

@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { decide } from "../../../src/core/replica/compute-write-effect.ts";
+import { RoundRobinScheduler } from "../../../src/io/flow-control/round-robin-scheduler.ts";
 import { newCounters } from "../../../src/redis/calls/command-context.ts";
 import { CommandStatistics } from "../../../src/redis/calls/command-statistics.ts";
 import { newCommandFinder } from "../../../src/redis/commands/command-registry.ts";
@@ -140,6 +141,8 @@ export class SimulatedConnections {
     this.ports = {
       ...{ services, isUnordered, wake, commandOf: newCommandFinder(), nowMs: () => this.queue.nowMs },
       limits: { argumentsMax: 1_000, argumentBytesMax: BYTES_MAX, requestBytesMax: BYTES_MAX },
+      turns: new RoundRobinScheduler({ nowMs: () => 0 }),
+      onRead: () => {},
       barrier: { pass: (work: () => void) => work() },
       batches: new BatchPolicy(
         2 ** 30,

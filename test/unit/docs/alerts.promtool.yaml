@@ -68,3 +68,16 @@ tests:
           - exp_labels: { instance: b }
             exp_annotations:
               summary: "A Redis connection to b is held up by the order of its commands; use --redis-unordered, more connections or the SDK."
+  - interval: 1m
+    input_series:
+      - { series: 'ringhold_queue_delay_seconds_bucket{instance="a",le="0.0025"}', values: "0+60x20" }
+      - { series: 'ringhold_queue_delay_seconds_count{instance="a"}', values: "0+100x20" }
+      - { series: 'ringhold_queue_delay_seconds_bucket{instance="b",le="0.0025"}', values: "0+90x20" }
+      - { series: 'ringhold_queue_delay_seconds_count{instance="b"}', values: "0+100x20" }
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: RingholdIsNearCapacity
+        exp_alerts:
+          - exp_labels: { instance: a }
+            exp_annotations:
+              summary: "Over a quarter of the requests to a wait longer than 2.5 ms; add nodes or processor time."

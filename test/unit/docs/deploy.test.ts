@@ -31,7 +31,9 @@ test.each(["alerts.yaml", "grafana.json"])("%s asks only for metrics that there 
   );
 
   expect(named.length).toBeGreaterThan(2);
-  expect(named.filter((metric) => !known.includes(metric.replace(/_bucket$/, "")))).toEqual([]);
+  expect(
+    named.filter((metric) => !known.includes(metric.replace(/(?<=_seconds)_(bucket|count)$/, ""))),
+  ).toEqual([]);
 });
 
 test("Containers have 192 MiB more than what their nodes keep", () => {

@@ -65,9 +65,13 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "calls in flight": [CLIENT_TIMING.pendingMax],
   "transfer of a written value between nodes": ["core requestMsMax", "core/shared PROMISE_MS"],
   "persistent connections to nodes": [CLIENT_TIMING.standingLinksMax],
-  "calls in flight per connection (adaptive window)": ["client SIZE_MIN", "client WINDOW_MAX"],
-  "calls queued over all connections (load shedding)": ["client QUEUED_MAX", "client QUEUE_MS_MAX"],
-  "time that a queued call must have left when its turn comes": ["client COMPETING_CALLS_MIN"],
+  "calls in flight per connection (adaptive window)": [
+    "client SIZE_MIN",
+    "client WINDOW_MAX",
+    "client BYTES_PER_COST",
+  ],
+  // Shares of the call's timeout, which load-shedding.test.ts checks.
+  "time in the client's queue": [],
   "keys that `keys()` remembers to deduplicate results from several replicas": [
     "core SEEN_MAX scan-cursor.ts",
   ],
@@ -84,7 +88,6 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "message size": [links.frameBytesMax.client, "wire FRAME_ITEMS_MAX", "wire FRAME_DEPTH_MAX"],
   "WebSocket fragments per message": ["io maxFragments"],
   "partially received client messages, across all connections": [links.unfinishedBytesMax],
-  "responses larger than 64 KiB": ["io TURN_BYTES"],
   "unread responses of one client": [links.outputBytesMax.client - VALUE_BYTES_MAX_DEFAULT],
   "unread responses of all clients": [links.unreadBytesMax],
   "time for which a client with pending requests may read nothing": [links.readerStallMs],

@@ -110,11 +110,18 @@ export interface Claimed extends ClaimReply {
   readonly address: string;
 }
 
+/**
+ * A call's lane in a link's queue. `urgent`: it keeps or ends something that others wait for, such as a lock.
+ * `bulk`: it is part of a bulk call, which limits its own concurrency. Only `single` calls are shed.
+ */
+export type Priority = "urgent" | "single" | "bulk";
+
 /** Totals since the client started, for `stats()`. */
 export interface TroubleCounts {
   retries: number;
   failovers: number;
   timeouts: number;
+  refusals: number;
 }
 
 export type ClientInput =
@@ -124,8 +131,10 @@ export type ClientInput =
       readonly callId: number;
       readonly request: CallRequest;
       readonly deadlineMs: number;
-      /** Exempt from load shedding, because its caller limits its own concurrency. @default false */
-      readonly neverShed?: boolean;
+      /** @default "single" */
+      readonly priority?: Priority | undefined;
+      /** Whether the timeout starts again while the call waits behind this client's other calls. */
+      readonly isPatient?: boolean | undefined;
     }
   /** A batch of reads: one call per key, with consecutive IDs starting at `callId`. */
   | {
@@ -134,8 +143,8 @@ export type ClientInput =
       readonly keys: readonly string[];
       readonly get: GetOptions;
       readonly deadlineMs: number;
-      /** Exempts the reads from load shedding. @default false */
-      readonly neverShed?: boolean;
+      /** @default "single" */
+      readonly priority?: Priority | undefined;
     }
   /** The caller cancelled these calls, so no result is reported for them. */
   | { readonly kind: "cancel"; readonly callIds: readonly number[] }

@@ -1,49 +1,57 @@
-// The queue of calls that wait because a connection has too many requests in flight. Retries go first, so
-// that a rejected call does not wait through the whole queue again. Other calls are first in, first out.
+// The calls that wait for room in a link's window, in three lanes. Urgent and retried calls go first. Single
+// calls and those of bulk calls then take turns, so that neither waits behind the other's backlog.
 //
 // The queue uses intrusive linked lists instead of a Set. Finding the first element of a Set is slow after
 // many deletions, and an overloaded client does that thousands of times a second.
 
+import type { Priority } from "../contract/state-machine-types.ts";
+
 /** The fields of a `Call` that the send queue and load shedding use. */
 export interface QueuedCall {
   readonly id: number;
+  readonly priority: Priority;
   readonly attemptCount: number;
   readonly queuedSinceMs: number;
-  readonly queuedAfter: number;
+  readonly timeoutMs: number;
+  readonly deadlineMs: number;
   queueList: List | undefined;
   queueBefore: QueuedCall | undefined;
   queueAfter: QueuedCall | undefined;
 }
 
 export class CallQueue {
-  readonly #fresh = new List();
-  readonly #repeated = new List();
-
-  get size(): number {
-    return this.#fresh.size + this.#repeated.size;
-  }
+  size = 0;
+  readonly #lanes = { urgent: new List(), single: new List(), bulk: new List() };
+  #isBulkNext = false;
 
   /** The next call to send; `undefined` when the queue is empty. */
   get next(): QueuedCall | undefined {
-    return this.#repeated.first ?? this.#fresh.first;
+    const { urgent, single, bulk } = this.#lanes;
+    return urgent.first ?? (this.#isBulkNext ? (bulk.first ?? single.first) : (single.first ?? bulk.first));
   }
 
-  /** The longest-waiting call that is not a retry; `undefined` if there is none. */
-  get oldest(): QueuedCall | undefined {
-    return this.#fresh.first;
+  get oldestSingle(): QueuedCall | undefined {
+    return this.#lanes.single.first;
   }
 
-  get newest(): QueuedCall | undefined {
-    return this.#fresh.last;
+  get newestSingle(): QueuedCall | undefined {
+    return this.#lanes.single.last;
   }
 
   add(call: QueuedCall): void {
-    (call.attemptCount > 0 ? this.#repeated : this.#fresh).add(call);
+    if (call.queueList !== undefined) return;
+    this.#lanes[call.attemptCount > 0 && call.priority === "single" ? "urgent" : call.priority].add(call);
+    this.size++;
   }
 
+  /** Does nothing for a call that is not queued. */
   delete(call: QueuedCall): void {
-    if (call.queueList === this.#fresh) this.#fresh.delete(call);
-    else if (call.queueList === this.#repeated) this.#repeated.delete(call);
+    const { urgent, single, bulk } = this.#lanes;
+    const lane = call.queueList;
+    if (lane !== single && lane !== bulk && lane !== urgent) return;
+    if (lane !== urgent) this.#isBulkNext = lane === single;
+    lane.delete(call);
+    this.size--;
   }
 
   takeAll(): readonly QueuedCall[] {
@@ -60,16 +68,13 @@ export class CallQueue {
 export class List {
   first: QueuedCall | undefined;
   last: QueuedCall | undefined;
-  size = 0;
 
   add(call: QueuedCall): void {
-    if (call.queueList !== undefined) return;
     call.queueList = this;
     call.queueBefore = this.last;
     if (this.last === undefined) this.first = call;
     else this.last.queueAfter = call;
     this.last = call;
-    this.size++;
   }
 
   delete(call: QueuedCall): void {
@@ -81,6 +86,5 @@ export class List {
     call.queueList = undefined;
     call.queueBefore = undefined;
     call.queueAfter = undefined;
-    this.size--;
   }
 }

@@ -208,6 +208,7 @@ export class ConnectionPool {
   pong(link: NodeLink, message: Pong, now: Now, out: ClientEffect[]): void {
     const isImprecise = !link.clock.isKnown && now.monoMs - message.sentMs > FIRST_ANSWER_MS_MAX;
     link.clock.sample(message.monoMs, { sentMs: message.sentMs, receivedMs: now.monoMs });
+    link.load.base.sample(now.monoMs - message.sentMs, now.monoMs);
     if (link.phase !== "greeting") return;
     if (isImprecise) {
       this.#sendFirstPing(link, now, out);

@@ -92,7 +92,7 @@ export class LinkHealth {
   }
 
   #isStalled(nowMs: number): boolean {
-    return nowMs - this.#owesSinceMs >= STALL_MS + this.#load.window.baseMs;
+    return nowMs - this.#owesSinceMs >= STALL_MS + this.#load.base.ms;
   }
 
   /** Whether the node stays much slower than its peers, which are then tried first. */
@@ -113,13 +113,13 @@ export class LinkHealth {
   answered(sentMs: number, nowMs: number): void {
     this.took(nowMs - sentMs);
     this.peakLatency.sample(nowMs - sentMs);
-    if (nowMs - sentMs >= SILENCE_MS + this.#load.window.baseMs) this.#lateAnswerMs = nowMs;
+    if (nowMs - sentMs >= SILENCE_MS + this.#load.base.ms) this.#lateAnswerMs = nowMs;
     this.circuitBreaker.succeeded(sentMs);
   }
 
   /** The highest recent latency, beyond the unloaded one. */
   get peakDelayMs(): number {
-    return this.peakLatency.ms - this.#load.window.baseMs;
+    return this.peakLatency.ms - this.#load.base.ms;
   }
 
   /**
@@ -129,7 +129,7 @@ export class LinkHealth {
    * long, so that they need not refuse writes as late.
    */
   attemptMs(bytes: number, { usualLatencyMs, commonPeakMs }: ClusterLatency): number {
-    const fairMs = Math.max(4 * usualLatencyMs, SILENCE_MS + 2 * this.#load.window.baseMs);
+    const fairMs = Math.max(4 * usualLatencyMs, SILENCE_MS + 2 * this.#load.base.ms);
     const usualMs = Math.max(
       SILENCE_MS,
       Math.min(4 * this.latency.value, fairMs),

@@ -3,9 +3,8 @@
 
 import type { RingId } from "../../../base/ids.ts";
 import { NO_LANE } from "../../../core/cluster/version-lanes.ts";
-import type { Now } from "../../../core/state-machine.ts";
 import type { ClientTiming } from "../contract/timeouts-and-limits.ts";
-import { LinkLoad } from "../flow-control/link-load.ts";
+import { type Arrival, type Charge, LinkLoad } from "../flow-control/link-load.ts";
 import { DialState } from "./dial-state.ts";
 import { ClockOffset } from "./latency-and-clock-estimators.ts";
 import { LinkHealth } from "./link-health.ts";
@@ -62,14 +61,14 @@ export class NodeLink {
     return capability === undefined || this.capabilities === "all" || this.capabilities.includes(capability);
   }
 
-  sent(bytes: number, nowMs: number): void {
-    this.load.sent(bytes, nowMs);
+  sent(charge: Charge, nowMs: number): void {
+    this.load.sent(charge, nowMs);
     this.health.expectReply(nowMs);
   }
 
-  /** Records a reply's latency. `ownMs` is how much of it may be event-loop lag in this process. */
-  answered(sentMs: number, { monoMs }: Now, ownMs: number): void {
-    this.health.answered(sentMs, monoMs);
-    this.load.window.answered(sentMs, this.load.inFlight, monoMs, ownMs);
+  /** Records a reply's latency. `isCoordinated`: whether the node had to wait for other nodes. */
+  answered(charge: Charge, arrival: Arrival, isCoordinated = false): void {
+    this.health.answered(charge.sentMs, arrival.nowMs);
+    this.load.answered(charge, arrival, isCoordinated);
   }
 }

@@ -16,7 +16,7 @@ import { slotOfKey } from "../../../base/hashing/hash.ts";
 import type { IdTable } from "../../../base/structures/id-table.ts";
 import type { TimerWheel } from "../../../base/time/timer-wheel.ts";
 import { COUNTER_EXPIRY, HASH_ORDER, PATCHES } from "../../../core/messages/capabilities.ts";
-import type { GetReply } from "../../../core/messages/replies.ts";
+import type { ClientReply, GetReply } from "../../../core/messages/replies.ts";
 import type { ReadScope } from "../../../core/messages/values.ts";
 import { wantsExpiry } from "../../../core/messages/values.ts";
 import { needsCurrent } from "../../../core/replica/compute-write-effect.ts";
@@ -26,16 +26,16 @@ import type {
   CallRequest,
   ClientEffect,
   GetOptions,
+  Priority,
   TroubleCounts,
 } from "../contract/state-machine-types.ts";
-import { requestBytes } from "../flow-control/link-load.ts";
+import { type Arrival, costOf, requestBytes } from "../flow-control/link-load.ts";
 import type { ConnectionPool } from "../links/connection-pool.ts";
 import { ATTEMPT_MS_PER_CALL_BEFORE, ATTEMPT_MS_TOTAL_MAX } from "../links/link-health.ts";
 import type { NodeLink } from "../links/node-link.ts";
 import type { TopologyView } from "../links/topology-view.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
 import { FastPathWrite } from "./fast-path-write.ts";
-import { leavesQueueTooLate } from "./load-shedding.ts";
 import { CONTENDED_ROUNDS } from "./overdue-attempts.ts";
 import { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
@@ -65,8 +65,8 @@ export interface AttemptsParts {
   readonly table: IdTable<Attempt | ReadGroup | FastPathWrite>;
   /** Creates a separate call for a read that was sent in a group. */
   makeCall(callId: number, request: CallRequest, times: ReadTimes): Call;
-  /** Fails a queued call with ERR_OVERLOADED. */
-  shed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): void;
+  /** Decides on a call that leaves its queue. Returns true if it has failed the call with ERR_OVERLOADED. */
+  maybeShed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): boolean;
   /** Tries to send a queued write straight to all replicas (the fast path). Returns whether it did. */
   sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean;
 }
@@ -81,7 +81,7 @@ export interface ReadsInCommon {
   readonly get: GetOptions;
   /** Which replicas may answer the reads, according to their options and the cluster's default. */
   readonly read: ReadScope;
-  readonly neverShed: boolean;
+  readonly priority: Priority;
   readonly sentMs: number;
   readonly deadlineMs: number;
 }
@@ -115,12 +115,13 @@ export class Attempts {
     const untilMs = Math.min(call.deadlineMs, now.monoMs + attemptMs);
     const id = this.#table.nextId();
     const bytes = link.load.weightOf(request);
+    const cost = request.kind === "get" ? link.load.readCost(bytes, request) : costOf(bytes, true);
     const begunMs = call.beginAttempt(now);
-    const attempt: Attempt = { id, call, number: call.attemptCount, link, sentMs: now.monoMs, bytes };
+    const attempt: Attempt = { id, call, number: call.attemptCount, link, sentMs: now.monoMs, bytes, cost };
     call.addAttempt(attempt);
     this.#table.add(id, attempt);
     if (isLongPoll(request)) link.load.sentAside(bytes, now.monoMs);
-    else link.sent(bytes, now.monoMs);
+    else link.sent(attempt, now.monoMs);
     // The request's deadline at the node. For a write it is this attempt's timeout, so that the write cannot
     // start after a retry. For a read it is the call's deadline, because a late answer is still useful.
     const notAfter = link.clock.toRemoteMs(request.kind === "get" ? call.deadlineMs : untilMs);
@@ -178,18 +179,19 @@ export class Attempts {
     this.#table.add(id, group);
     group.add(id, key, callId);
     this.#grouped++;
-    link.sent(group.plan.bytes, sentMs);
+    link.sent(group.plan, sentMs);
     const notAfter = link.clock.toRemoteMs(deadlineMs);
     const message = { kind: "get", id, key, read, want: get.want, notAfter } as const;
     out.push({ kind: "send", address: link.address, message });
   }
 
-  #openGroup(link: NodeLink, { get, read, neverShed, sentMs, deadlineMs }: ReadsInCommon): ReadGroup {
+  #openGroup(link: NodeLink, { get, read, priority, sentMs, deadlineMs }: ReadsInCommon): ReadGroup {
     const { alarms, links } = this.#parts;
     const attemptEndsMs = sentMs + link.health.attemptMs(0, links);
     const hedgeAtMs = this.#hedgeAtMs(read, sentMs);
     const bytes = link.load.answerWeight(get);
-    const plan = { link, get, neverShed, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes };
+    const cost = link.load.readCost(bytes, get);
+    const plan = { link, get, priority, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes, cost };
     const group = new ReadGroup(plan);
     group.mayHaveFailovers = read !== "any" && !links.areAllUp;
     alarms.set(group, Math.min(deadlineMs, attemptEndsMs, hedgeAtMs));
@@ -254,13 +256,13 @@ export class Attempts {
 
   /** Turns an unanswered read of a batch into a separate call with one attempt in flight. */
   single(group: ReadGroup, id: number): Attempt {
-    const { link, get, neverShed, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes } = group.plan;
+    const { link, get, priority, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes, cost } = group.plan;
     const index = group.indexOf(id);
     const request = { kind: "get", key: group.keyAt(index), ...get } as const;
     const call = this.#parts.makeCall(this.#take(group, index), request, { startMs: sentMs, deadlineMs });
-    call.neverShed = neverShed;
+    call.priority = priority;
     call.attemptCount = 1;
-    const attempt: Attempt = { id, call, number: 1, link, sentMs, bytes };
+    const attempt: Attempt = { id, call, number: 1, link, sentMs, bytes, cost };
     const extraMs = index * ATTEMPT_MS_PER_CALL_BEFORE;
     const ownEndMs = Math.min(sentMs + ATTEMPT_MS_TOTAL_MAX, attemptEndsMs + extraMs);
     call.addAttempt(attempt);
@@ -287,8 +289,8 @@ export class Attempts {
     const { id } = message;
     const group = this.#table.get(id);
     if (!(group instanceof ReadGroup) || group.plan.link !== link) return false;
-    link.answered(group.plan.sentMs, now, ownMs);
-    link.load.answerBytes.sample(message.value.length);
+    link.answered(group.plan, { nowMs: now.monoMs, ownMs }, group.plan.get.read === "quorum");
+    link.load.noteAnswer(message.value.length);
     const index = group.indexOf(id);
     if (
       group.mayHaveFailovers &&
@@ -297,15 +299,29 @@ export class Attempts {
       this.#parts.counts.failovers++;
     const callId = this.#take(group, index);
     out.push({ kind: "settle", callId, result: message, address: link.address });
-    this.#release(id, link, group.plan.bytes, now, out);
+    this.#release(id, group, now, out);
     return true;
+  }
+
+  /** Records the latency of an attempt that the node has answered. */
+  answered(attempt: Attempt, reply: ClientReply, arrival: Arrival): void {
+    const { call, link } = attempt;
+    const { request } = call;
+    // The duration of a long poll says nothing about the node's latency.
+    if (call.target !== "" || isLongPoll(request)) return;
+    const isCoordinated =
+      reply.kind === "written"
+        ? !this.#isAsync(call)
+        : (reply.kind === "claimed" && reply.status === "yours") ||
+          (request.kind === "get" && request.read === "quorum");
+    link.answered(attempt, arrival, isCoordinated);
   }
 
   /** Cancels the batched reads among `callIds`. Ignores other calls. */
   cancelReads(callIds: ReadonlySet<number>, now: Now, out: ClientEffect[]): void {
     for (const [group, id] of this.#openReads(callIds)) {
       this.#take(group, group.indexOf(id));
-      this.#release(id, group.plan.link, group.plan.bytes, now, out);
+      this.#release(id, group, now, out);
     }
   }
 
@@ -315,15 +331,15 @@ export class Attempts {
     call.removeAttempt(attempt);
     this.#table.delete(id);
     if (isLongPoll(call.request)) link.load.releaseAside(bytes);
-    else link.load.release(bytes);
+    else link.load.release(attempt);
     this.roomOn(link, now, out);
   }
 
   /** Frees an attempt's share of the link's congestion window, and starts queued calls. */
-  #release(id: number, link: NodeLink, bytes: number, now: Now, out: ClientEffect[]): void {
+  #release(id: number, { plan }: ReadGroup, now: Now, out: ClientEffect[]): void {
     this.#table.delete(id);
-    link.load.release(bytes);
-    this.roomOn(link, now, out);
+    plan.link.load.release(plan);
+    this.roomOn(plan.link, now, out);
   }
 
   /** Sends queued calls while the link has room. */
@@ -333,8 +349,8 @@ export class Attempts {
       const call = link.load.queue.next as Call;
       if (!link.load.hasRoom(link.load.weightOf(call.request))) return;
       link.load.queue.delete(call);
-      if (leavesQueueTooLate(call, link, now.monoMs)) this.#parts.shed(call, link, now, out);
-      else if (!this.#parts.sendDirect(call, now, out)) this.send(call, link, now, out);
+      if (this.#parts.maybeShed(call, link, now, out)) continue;
+      if (!this.#parts.sendDirect(call, now, out)) this.send(call, link, now, out);
     }
   }
 

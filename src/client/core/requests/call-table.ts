@@ -8,6 +8,7 @@ import { IdTable } from "../../../base/structures/id-table.ts";
 import { NumberMap } from "../../../base/structures/number-map.ts";
 import { TimerWheel } from "../../../base/time/timer-wheel.ts";
 import type { ReadScope } from "../../../core/messages/values.ts";
+import { REQUEST_KINDS } from "../../../core/requests/request-kinds.ts";
 import type { Now } from "../../../core/state-machine.ts";
 import type {
   CallRequest,
@@ -23,11 +24,13 @@ import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
 import type { FastPathWrite } from "./fast-path-write.ts";
 import { type FallbackReason, FastPathWrites } from "./fast-path-writes.ts";
-import { LoadShedding } from "./load-shedding.ts";
+import { QueuedCalls, tooManyCalls } from "./queued-calls.ts";
 import { ReadGroup } from "./read-group.ts";
 import type { RecentWrites } from "./recent-writes.ts";
 import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
+
+type CallInput = Extract<ClientInput, { kind: "call" }>;
 
 export interface CallTableParts {
   readonly clientId: number;
@@ -40,9 +43,9 @@ export interface CallTableParts {
 }
 
 export class CallTable {
-  readonly counts: TroubleCounts = { retries: 0, failovers: 0, timeouts: 0 };
+  readonly counts: TroubleCounts = { retries: 0, failovers: 0, timeouts: 0, refusals: 0 };
   readonly retryPolicy: RetryPolicy;
-  readonly queues: LoadShedding;
+  readonly queued = new QueuedCalls(this);
   /** Writes sent straight to all replicas. One becomes a `Call` only if it is retried via a coordinator. */
   readonly direct: FastPathWrites;
   readonly #timing: ClientTiming;
@@ -59,14 +62,13 @@ export class CallTable {
 
   constructor({ clientId, timing, view, links, router, prng, recentWrites }: CallTableParts, now: Now) {
     const alarms = this.#alarms;
-    const { counts } = this;
+    const { counts, queued } = this;
     this.#timing = timing;
     this.#view = view;
     this.#router = router;
     this.#recentWrites = recentWrites;
     const budget = new RetryBudget(RETRIES, now.monoMs);
     const hedges = new RetryBudget(HEDGES, now.monoMs);
-    const queues = new LoadShedding(links, this);
     const makeCall = this.#make.bind(this);
     const table = new IdTable<Attempt | ReadGroup | FastPathWrite>();
     const sendDirect = this.#sendDirect.bind(this);
@@ -80,7 +82,7 @@ export class CallTable {
       table,
       makeCall,
       sendDirect,
-      shed: (call, link, at, out) => this.retryPolicy.shed(call, link, at, out),
+      maybeShed: (call, link, at, out) => this.retryPolicy.maybeShed(call, link, at, out),
     });
     const direct = new FastPathWrites({
       ...{ counts, clientId, view, links, table, bytesMax: timing.directBytesMax },
@@ -92,9 +94,8 @@ export class CallTable {
     this.#budget = budget;
     this.#hedges = hedges;
     this.#attempts = attempts;
-    this.queues = queues;
     this.direct = direct;
-    const parts = { timing, links, router, prng, alarms, attempts, direct, queues, budget, hedges, over };
+    const parts = { timing, links, router, prng, alarms, attempts, direct, queued, budget, hedges, over };
     this.retryPolicy = new RetryPolicy({ ...parts, counts, nextOpSeq: () => ++this.#opSeq }, now);
   }
 
@@ -110,22 +111,22 @@ export class CallTable {
     return Math.min(this.#alarms.deadline(), this.direct.deadline());
   }
 
-  start(input: Extract<ClientInput, { kind: "call" }>, now: Now, out: ClientEffect[]): void {
+  start(input: CallInput, now: Now, out: ClientEffect[]): void {
     const { callId, deadlineMs } = input;
-    const refusal = this.#refusal();
+    const refusal = this.#refusal(input);
+    if (refusal !== undefined) {
+      out.push({ kind: "settle", callId, result: refusal });
+      return;
+    }
     const opSeq = ++this.#opSeq;
-    if (refusal === undefined && this.direct.send(input, opSeq, now, out)) {
+    if (this.direct.send(input, opSeq, now, out) !== undefined) {
       this.#deposit(undefined);
       return;
     }
     const request = this.#withOwnWritesVisible(input.request, now);
     const call = new Call(callId, request, opSeq, { startMs: now.monoMs, deadlineMs });
-    call.neverShed = input.neverShed === true;
-    if (refusal !== undefined) {
-      const applied = call.isWrite ? ({ applied: "no" } as const) : {};
-      out.push({ kind: "settle", callId, result: new CacheError(...refusal, applied) });
-      return;
-    }
+    call.priority = input.priority ?? "single";
+    call.isPatient = input.isPatient === true;
     this.#open.set(callId, call);
     this.#deposit(request.kind === "get" ? scopeOf(request, this.#view.defaultRead) : undefined);
     this.retryPolicy.begin(call, now, out);
@@ -147,12 +148,14 @@ export class CallTable {
 
   /** Tries to send a dequeued write straight to all replicas (the fast path). Returns whether it did. */
   #sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean {
-    if (call.attemptCount > 0 || call.rounds > 0) return false;
-    const { id: callId, request, deadlineMs, neverShed } = call;
-    const input = { kind: "call", callId, request, deadlineMs, neverShed } as const;
+    if (!call.isWrite || call.attemptCount > 0 || call.rounds > 0) return false;
+    const { id: callId, request, deadlineMs, priority } = call;
+    const input = { kind: "call", callId, request, deadlineMs, priority, isPatient: false } as const;
     // Assign a new sequence number. Replicas need increasing numbers, and newer writes may have been sent
     // while this one was queued.
-    if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
+    const set = this.direct.send(input, this.#opSeq + 1, now, out);
+    if (set === undefined) return false;
+    set.startMs = call.startMs;
     this.#opSeq++;
     this.retryPolicy.finish(call, now, out);
     return true;
@@ -160,9 +163,10 @@ export class CallTable {
 
   /** Retries a failed fast-path write (one sent straight to all replicas) through a coordinator node. */
   #fallBack(set: FastPathWrite, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
-    const { callId, request, neverShed } = set.input;
-    const call = new Call(callId, request, set.opSeq, { startMs: set.sentMs, deadlineMs: set.deadlineMs });
-    call.neverShed = neverShed === true;
+    const { callId, request, priority = "single" } = set.input;
+    const call = new Call(callId, request, set.opSeq, { startMs: set.startMs, deadlineMs: set.deadlineMs });
+    call.priority = priority;
+    call.queuedMs = set.sentMs - set.startMs;
     call.attemptCount = 1;
     for (const [link, outcome] of set.outcomes()) {
       call.note(link.address, outcome, outcome === "refused" ? "no" : "maybe");
@@ -178,19 +182,24 @@ export class CallTable {
     this.retryPolicy.fallBack(call, reason, now, out);
   }
 
-  #refusal(): ["ERR_CLOSED" | "ERR_OVERLOADED", string] | undefined {
-    if (this.#isClosed) return ["ERR_CLOSED", "The cache is closed"];
-    if (this.pending < this.#timing.pendingMax) return undefined;
-    return ["ERR_OVERLOADED", `More than ${this.#timing.pendingMax} calls are in flight in this client`];
+  /** An urgent call may pass the limit, because its caller has only one for each lock or load. */
+  #refusal({ request, priority }: CallInput): CacheError | undefined {
+    const { pendingMax } = this.#timing;
+    if (!this.#isClosed && (this.pending < pendingMax || priority === "urgent")) return undefined;
+    const isWrite = REQUEST_KINDS[request.kind].isWrite === true;
+    if (this.#isClosed)
+      return new CacheError("ERR_CLOSED", "The cache is closed", isWrite ? { applied: "no" } : {});
+    this.counts.refusals++;
+    return tooManyCalls(`More than ${pendingMax} calls are in flight in this client`, isWrite);
   }
 
   /** Starts a batch of reads, grouped by node. A read without a usable link becomes a separate call. */
   startReads(input: Extract<ClientInput, { kind: "gets" }>, now: Now, out: ClientEffect[]): void {
-    const { keys, get, deadlineMs, neverShed = false } = input;
+    const { keys, get, deadlineMs, priority = "single" } = input;
     const read = scopeOf(get, this.#view.defaultRead);
     const isOpen = now.monoMs < deadlineMs && !this.#isClosed;
     const isNearest = read === "any" && get.readFrom === "nearest";
-    const common = { get, read, neverShed, sentMs: now.monoMs, deadlineMs };
+    const common = { get, read, priority, sentMs: now.monoMs, deadlineMs };
     for (const [index, key] of keys.entries()) {
       const callId = input.callId + index;
       const mayGroup = isOpen && !(isNearest && this.#recentWrites.includes(key, now.monoMs));
@@ -200,7 +209,7 @@ export class CallTable {
       const hasRoom = link?.load.hasRoom(link.load.answerWeight(get)) === true;
       if (link === undefined || !hasRoom || this.pending >= this.#timing.pendingMax) {
         const request = { kind: "get", key, ...get } as const;
-        this.start({ kind: "call", callId, request, deadlineMs, neverShed }, now, out);
+        this.start({ kind: "call", callId, request, deadlineMs, priority, isPatient: false }, now, out);
         continue;
       }
       this.#attempts.sendRead(link, { key, callId }, common, out);

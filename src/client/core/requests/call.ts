@@ -21,20 +21,19 @@ import { withoutWantsExpiry } from "../../../core/messages/values.ts";
 import { inKeyOrder } from "../../../core/read/hash-cursor.ts";
 import { REQUEST_KINDS } from "../../../core/requests/request-kinds.ts";
 import type { Now } from "../../../core/state-machine.ts";
-import type { CallRequest, GetOptions } from "../contract/state-machine-types.ts";
+import type { CallRequest, GetOptions, Priority } from "../contract/state-machine-types.ts";
 import type { List, QueuedCall } from "../flow-control/call-queue.ts";
+import type { Charge } from "../flow-control/link-load.ts";
 import type { NodeLink } from "../links/node-link.ts";
 
 /** One request sent to one node, not answered yet. */
-export interface Attempt {
+export interface Attempt extends Charge {
   /** The request's id on the wire: unique among all unanswered ones of this client. */
   readonly id: number;
   readonly call: Call;
   /** The attempt's position within its call, from 1. */
   readonly number: number;
   readonly link: NodeLink;
-  readonly sentMs: number;
-  readonly bytes: number;
 }
 
 /**
@@ -43,6 +42,8 @@ export interface Attempt {
  */
 export type CallPhase = "waiting" | "queued" | "sent" | "backoff";
 
+export const FEWER_CALLS_ADVICE = "use setMany or getMany for many keys, or raise timeout";
+
 /** The most failed attempts that an error message lists. Further attempts are only counted. */
 const TRAIL_MAX = 8;
 
@@ -50,7 +51,9 @@ export class Call implements Alarmed, QueuedCall {
   readonly id: number;
   readonly request: CallRequest;
   readonly startMs: number;
-  /** Changes only when the caller extends the deadline. */
+  /** The time that the call was given at first. */
+  readonly timeoutMs: number;
+  /** Changes only when the caller extends it, or while a patient call is queued. */
   deadlineMs: number;
   /** The hash slot used to route the call: the slot of `request.key`, or the first of `request.slots`. */
   readonly slot: Slot;
@@ -81,8 +84,8 @@ export class Call implements Alarmed, QueuedCall {
   queueAfter: QueuedCall | undefined;
   /** When the call entered its link's queue. */
   queuedSinceMs = 0;
-  /** The client's count of received frames when the call was queued. Shows whether any has come since. */
-  queuedAfter = 0;
+  /** How long it has waited in queues that it has left. */
+  queuedMs = 0;
   attemptCount = 0;
   /** The number of attempts made in earlier retry rounds. */
   attemptsBefore = 0;
@@ -92,8 +95,8 @@ export class Call implements Alarmed, QueuedCall {
   rounds = 0;
   /** The node in whose queue an attempt has expired. It runs, so the next attempt there gets more time. */
   expiredAt: NodeLink | undefined;
-  /** Exempt from load shedding: its caller limits its own concurrency. */
-  neverShed = false;
+  priority: Priority = "single";
+  isPatient = false;
   /** The last address that rejected the call as overloaded; "" for none. */
   refusedBy = "";
   /** Whether the next retry round has already taken its token from the retry budget. */
@@ -117,6 +120,7 @@ export class Call implements Alarmed, QueuedCall {
     this.startMs = times.startMs;
     this.#begunMs = times.startMs;
     this.deadlineMs = times.deadlineMs;
+    this.timeoutMs = times.deadlineMs - times.startMs;
     const firstSlot = "slots" in request ? request.slots[0] : undefined;
     this.slot = "key" in request ? slotOfKey(request.key) : ((firstSlot ?? 0) as Slot);
     this.target = "target" in request ? request.target : "";
@@ -232,11 +236,12 @@ export class Call implements Alarmed, QueuedCall {
     const isCertain = this.applied !== "maybe";
     if (failure?.code === "ERR_NO_QUORUM" && isCertain) return this.refused(failure);
     const outcomes = describeFailures(this.#outcomes().slice(0, TRAIL_MAX));
-    return cacheErrorWithoutStack(
-      "ERR_TIMEOUT",
-      `Timed out after ${Math.round(this.allowedMs)} ms (${outcomes === "" ? "never sent" : outcomes})`,
-      this.#errorOptions({}),
-    );
+    const message = `Timed out after ${Math.round(this.allowedMs)} ms (${outcomes === "" ? "never sent" : outcomes})`;
+    if (this.priority !== "single" || this.queuedMs <= this.allowedMs / 2)
+      return cacheErrorWithoutStack("ERR_TIMEOUT", message, this.#errorOptions({}));
+    const queuedMs = Math.round(this.queuedMs);
+    const advice = `It waited ${queuedMs} ms behind other calls of this client: ${FEWER_CALLS_ADVICE}`;
+    return cacheErrorWithoutStack("ERR_TIMEOUT", `${message}. ${advice}`, this.#errorOptions({ queuedMs }));
   }
 
   overloaded(address: string, retryAfterMs: number): CacheError {

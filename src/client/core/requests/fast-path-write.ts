@@ -5,7 +5,7 @@ import { majorityOf } from "../../../core/cluster/cluster-view.ts";
 import type { Entry } from "../../../core/messages/values.ts";
 import { FAST_PATH_MS } from "../../../core/shared/failover-timing.ts";
 import type { ClientInput } from "../contract/state-machine-types.ts";
-import { ATTEMPT_BYTES } from "../flow-control/link-load.ts";
+import { ATTEMPT_BYTES, costOf } from "../flow-control/link-load.ts";
 import type { NodeLink } from "../links/node-link.ts";
 
 /** The bit of the key's first replica. */
@@ -20,6 +20,9 @@ export class FastPathWrite {
   readonly input: SetInput;
   readonly entry: Entry;
   readonly bytes: number;
+  readonly cost: number;
+  /** When the call began, which may have been queued since. */
+  startMs: number;
   readonly sentMs: number;
   /** When the client stops waiting for acks. */
   readonly endMs: number;
@@ -51,6 +54,8 @@ export class FastPathWrite {
     this.input = input;
     this.entry = entry;
     this.bytes = ATTEMPT_BYTES + (entry.value?.length ?? 0);
+    this.cost = costOf(this.bytes, false);
+    this.startMs = nowMs;
     this.sentMs = nowMs;
     this.endMs = Math.min(input.deadlineMs, nowMs + FAST_PATH_MS);
     this.deadlineMs = input.deadlineMs;

@@ -123,24 +123,26 @@ export class FastPathWrites {
     return Math.min(this.#checkMs, this.#confirmMs);
   }
 
-  /** Sends a set to all replicas. Returns false, having sent nothing, if it must go to a coordinator. */
-  send(input: SetInput, opSeq: number, now: Now, out: ClientEffect[]): boolean {
+  /**
+   * Sends a set to all replicas. Returns `undefined`, having sent nothing, if it must go to a coordinator.
+   */
+  send(input: SetInput, opSeq: number, now: Now, out: ClientEffect[]): FastPathWrite | undefined {
     const { bytesMax } = this.#parts;
     const change = bytesMax > 0 ? plainSetOf(input.request, this.#parts.view.defaultWrite) : undefined;
-    if (change === undefined || now.monoMs >= input.deadlineMs) return false;
+    if (change === undefined || now.monoMs >= input.deadlineMs) return undefined;
     const { key } = input.request as SetRequest;
     const size = change.value.length;
-    if (size > bytesMax) return false;
-    if (change.ttlMs > 0 && this.#time.errorMs(now.monoMs) > CLOCK_ERROR_MS_MAX) return false;
+    if (size > bytesMax) return undefined;
+    if (change.ttlMs > 0 && this.#time.errorMs(now.monoMs) > CLOCK_ERROR_MS_MAX) return undefined;
     const wallMs = this.#time.wallMs(now.monoMs);
     const links = this.#linksFor(slotOfKey(key), ATTEMPT_BYTES + size, now.monoMs);
-    if (wallMs === undefined || links === undefined) return false;
+    if (wallMs === undefined || links === undefined) return undefined;
     const { lane } = links[0]!; // a key has replicas
-    if (lane.stride === NO_LANE.stride || !this.#gate.admit(key, now.monoMs, links)) return false;
+    if (lane.stride === NO_LANE.stride || !this.#gate.admit(key, now.monoMs, links)) return undefined;
     const version = this.#versions.next(key, lane, wallMs);
     if (version === undefined) {
       this.#gate.pause(now.monoMs);
-      return false;
+      return undefined;
     }
     const set = new FastPathWrite(input, this.#entryOf(key, change, { opSeq, version, wallMs }), now.monoMs);
     this.#sendRound(set, links, now.monoMs, out);
@@ -149,7 +151,7 @@ export class FastPathWrites {
     this.#lastSeq = opSeq;
     this.#confirmMs = Math.min(this.#confirmMs, now.monoMs + CONFIRM_MS);
     if (++this.#unconfirmed >= CONFIRM_SETS_MAX) this.#confirm(now, out);
-    return true;
+    return set;
   }
 
   #entryOf(
@@ -174,7 +176,7 @@ export class FastPathWrites {
     set.beginRound(id, links);
     this.#checkAt(set, sentMs + links[0]!.health.attemptMs(0, this.#parts.links));
     for (const link of links) {
-      if (link === links[0]) link.sent(bytes, sentMs);
+      if (link === links[0]) link.sent(set, sentMs);
       else link.load.sentAside(bytes, sentMs);
       link.health.expectReply(sentMs);
       const notAfter = link.clock.toRemoteMs(endMs);
@@ -244,7 +246,7 @@ export class FastPathWrites {
     // The write reached the replica after its deadline. Ignore the reply: the client's timeout handles it.
     if (message.kind === "replicated" && message.status === "late") return true;
     const bit = set.bitOf(link);
-    if (bit === FIRST) link.answered(set.sentMs, now, ownMs);
+    if (bit === FIRST) link.answered(set, { nowMs: now.monoMs, ownMs });
     if (message.kind === "failed") {
       set.refused |= bit;
       set.mayResend = false;
@@ -274,7 +276,7 @@ export class FastPathWrites {
     if (set === undefined) return false;
     set.refused |= set.bitOf(link);
     set.mayResend = false;
-    link.load.window.refused(set.sentMs, now.monoMs);
+    link.load.refused(set, now.monoMs);
     this.#answered(set, link, { kind: "overloaded", link, retryAfterMs }, now, out);
     return true;
   }
@@ -307,7 +309,7 @@ export class FastPathWrites {
   #release(set: FastPathWrite, link: NodeLink): void {
     const bit = set.bitOf(link);
     set.waiting &= ~bit;
-    if (bit === FIRST) link.load.release(set.bytes);
+    if (bit === FIRST) link.load.release(set);
     else link.load.releaseAside(set.bytes);
   }
 

@@ -108,7 +108,7 @@ export class PublishOrder {
 /** Queued calls take every free place in the window, so a follower that is older than they may exceed it. */
 function hasTurn(call: Call, link: NodeLink): boolean {
   const bytes = link.load.weightOf(call.request);
-  const queued = link.load.queue.oldest;
+  const queued = link.load.queue.oldestSingle;
   return queued === undefined
     ? link.load.hasRoom(bytes)
     : call.id < queued.id && link.load.hasRoomAside(bytes);

@@ -7,24 +7,23 @@
 // Invariant: a read is pending in exactly one batch, or is a separate call, or has ended.
 
 import type { Alarmed } from "../../../base/time/timer-wheel.ts";
-import type { GetOptions } from "../contract/state-machine-types.ts";
+import type { GetOptions, Priority } from "../contract/state-machine-types.ts";
+import type { Charge } from "../flow-control/link-load.ts";
 import type { NodeLink } from "../links/node-link.ts";
 
 /** The most reads in one batch. It bounds the work when the batch times out and each read is retried. */
 export const GROUP_READS_MAX = 256;
 
-export interface GroupPlan {
+/** What the reads have in common. The charge is that of each one. */
+export interface GroupPlan extends Charge {
   readonly link: NodeLink;
   readonly get: GetOptions;
-  readonly neverShed: boolean;
-  readonly sentMs: number;
+  readonly priority: Priority;
   readonly deadlineMs: number;
   /** When the attempt of the group's first read times out. */
   readonly attemptEndsMs: number;
   /** When to send unanswered reads to a second replica as well (hedging); `Infinity` for never. */
   readonly hedgeAtMs: number;
-  /** The bytes that each read adds to the link's in-flight total, including its expected reply. */
-  readonly bytes: number;
 }
 
 export class ReadGroup implements Alarmed {

@@ -15,7 +15,7 @@ import { CacheError } from "../../../base/errors.ts";
 import type { Prng } from "../../../base/hashing/prng.ts";
 import type { TimerWheel } from "../../../base/time/timer-wheel.ts";
 import type { ClientReply, Failure, Overloaded } from "../../../core/messages/replies.ts";
-import { PATIENCE_MS, STALL_MS } from "../../../core/shared/failover-timing.ts";
+import { RETRY_AFTER_MS, STALL_MS } from "../../../core/shared/failover-timing.ts";
 import type { Now } from "../../../core/state-machine.ts";
 import type { CallReply, ClientEffect, TroubleCounts } from "../contract/state-machine-types.ts";
 import type { ClientTiming } from "../contract/timeouts-and-limits.ts";
@@ -25,10 +25,10 @@ import type { NodeLink } from "../links/node-link.ts";
 import { type Attempts, COMMIT_MS, isCommit, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { FallbackReason, FastPathWrites } from "./fast-path-writes.ts";
-import { type LoadShedding, RETRY_AFTER_MS } from "./load-shedding.ts";
 import { OutageFailFast } from "./outage-fail-fast.ts";
 import { judgeOverdue, type OverdueAttempt, RECHECK_MS, recheckMs } from "./overdue-attempts.ts";
 import { PublishOrder } from "./publish-order.ts";
+import type { QueuedCalls } from "./queued-calls.ts";
 import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 
@@ -44,7 +44,7 @@ export interface RetryPolicyParts {
   readonly alarms: TimerWheel<Call | ReadGroup>;
   readonly attempts: Attempts;
   readonly direct: FastPathWrites;
-  readonly queues: LoadShedding;
+  readonly queued: QueuedCalls;
   readonly budget: RetryBudget;
   readonly hedges: RetryBudget;
   nextOpSeq(): number;
@@ -78,9 +78,11 @@ export class RetryPolicy {
     else this.#attempt(call, now, out);
   }
 
-  /** Fails a call that load shedding has picked. */
-  shed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): void {
-    this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);
+  /** Fails a call that leaves its queue, if load shedding picks it. Returns whether it did. */
+  maybeShed(call: Call, link: NodeLink, now: Now, out: ClientEffect[]): boolean {
+    const refusal = this.#parts.queued.leave(call, link, now.monoMs);
+    if (refusal !== undefined) this.#settle(call, refusal, now, out);
+    return refusal !== undefined;
   }
 
   /** Retries a failed fast-path write (one sent straight to all replicas) through a coordinator node. */
@@ -121,15 +123,9 @@ export class RetryPolicy {
     // and polling for `watch` or `subscribe` events, which must keep flowing while the client is busy.
     const mayQueue = call.request.kind !== "release" && call.request.kind !== "poll";
     if (mayQueue && !link.load.hasRoom(link.load.weightOf(call.request))) {
-      const mayBeShed = call.phase === "waiting" && !call.neverShed;
-      if (mayBeShed && this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)) {
-        this.shed(call, link, now, out);
-        return;
-      }
       call.phase = "queued";
       call.queuedOn = link;
       call.queuedSinceMs = now.monoMs;
-      call.queuedAfter = this.#parts.queues.frames;
       link.load.queue.add(call);
       this.#arm(call, call.deadlineMs);
       return;
@@ -161,6 +157,7 @@ export class RetryPolicy {
 
   /** Handles a call's timer: its deadline, an attempt timeout, the end of a backoff, or a periodic check. */
   wake(call: Call, now: Now, out: ClientEffect[]): void {
+    this.#parts.queued.maybeRestart(call, now.monoMs);
     if (now.monoMs >= call.deadlineMs) {
       this.#expire(call, now, out);
       return;
@@ -174,7 +171,7 @@ export class RetryPolicy {
         this.#nextRound(call, now, out);
         break;
       case "queued":
-        // The caller has extended the deadline.
+        // The deadline has been extended.
         this.#arm(call, call.deadlineMs);
         break;
       case "waiting":
@@ -238,7 +235,7 @@ export class RetryPolicy {
   #nextRound(call: Call, now: Now, out: ClientEffect[]): void {
     call.beginRound();
     // After an overload rejection, prefer another node. Bulk calls stay: no retry budget limits them.
-    const mayLeave = call.isPaid && !call.neverShed && this.#links.up.length > 1;
+    const mayLeave = call.isPaid && call.priority === "single" && this.#links.up.length > 1;
     const overloaded = mayLeave ? this.#links.get(call.refusedBy) : undefined;
     if (overloaded !== undefined) call.tried(overloaded);
     // A new round costs retry budget only if the last round sent a request and a node is available now.
@@ -254,10 +251,9 @@ export class RetryPolicy {
     this.#attempt(call, now, out);
   }
 
-  /** Counts a received frame. `ownMs` is how much of its latency may be event-loop lag in this process. */
+  /** Notes a received frame. `ownMs` is how much of its latency may be event-loop lag in this process. */
   received(ownMs: number): void {
     this.#ownMs = ownMs;
-    this.#parts.queues.frames++;
   }
 
   replied(
@@ -281,11 +277,9 @@ export class RetryPolicy {
     } else if (isOvertakenRefusal(attempt, message)) {
       this.#parts.attempts.end(attempt, now, out);
     } else if (isReplyTo(call.request, message)) {
-      // The duration of a long poll says nothing about the node's latency.
-      const isWaiting = message.kind === "claimed" || message.kind === "queued";
-      if (call.target === "" && !isWaiting) link.answered(attempt.sentMs, now, this.#ownMs);
+      this.#parts.attempts.answered(attempt, message, { nowMs: now.monoMs, ownMs: this.#ownMs });
       if (message.kind === "written") link.health.writtenMs = now.monoMs;
-      if (message.kind === "got") link.load.answerBytes.sample(message.value.length);
+      if (message.kind === "got") link.load.noteAnswer(message.value.length);
       const result = message.kind === "claimed" ? { address: link.address, ...message } : message;
       if (this.#parts.router.isFailover(call, link)) this.#parts.counts.failovers++;
       this.#settle(call, result, now, out, link.address);
@@ -316,7 +310,7 @@ export class RetryPolicy {
     // Retry only if the latest attempt failed. If an older one failed, the retry is already in flight.
     if (call.current !== attempt) return;
     if (hasExpiredThere(attempt, failure, now)) {
-      link.answered(attempt.sentMs, now, this.#ownMs);
+      link.answered(attempt, { nowMs: now.monoMs, ownMs: this.#ownMs });
       call.expiredAt = link;
       if (call.applied === "no") {
         this.#parts.counts.retries++;
@@ -339,7 +333,7 @@ export class RetryPolicy {
       if (attempt === undefined) continue;
       const { call } = attempt;
       // Shrink the congestion window before ending the attempt. Otherwise a queued call is sent in its place.
-      link.load.window.refused(attempt.sentMs, now.monoMs);
+      link.load.refused(attempt, now.monoMs);
       this.#parts.attempts.end(attempt, now, out);
       if (call.isSettled) continue;
       call.note(link.address, "ERR_OVERLOADED", "no");
@@ -351,7 +345,7 @@ export class RetryPolicy {
   #retryLater(call: Call, link: NodeLink, retryAfterMs: number, now: Now, out: ClientEffect[]): void {
     // Jitter of 0.5 to 1.5, so that calls rejected together do not retry together.
     const atMs = now.monoMs + retryAfterMs * (0.5 + this.#parts.prng.float());
-    const isAllowed = call.neverShed || this.#parts.budget.take(now.monoMs);
+    const isAllowed = call.priority !== "single" || this.#parts.budget.take(now.monoMs);
     if (atMs >= call.deadlineMs || !isAllowed) {
       this.#settle(call, call.overloaded(link.address, retryAfterMs), now, out);
       return;
@@ -390,15 +384,12 @@ export class RetryPolicy {
   }
 
   #expire(call: Call, now: Now, out: ClientEffect[]): void {
+    const refusal = call.phase === "queued" && this.#parts.queued.expire(call, call.queuedOn!, now.monoMs);
+    if (refusal) {
+      this.#settle(call, refusal, now, out);
+      return;
+    }
     if (call.target === "") this.#parts.counts.timeouts++;
-    // Its answer will be ignored, so the window must learn here that the node has too much to do.
-    const { current } = call;
-    if (
-      current?.link.health.isWorkingOffBacklog(now.monoMs) &&
-      now.monoMs - current.sentMs > PATIENCE_MS &&
-      call.target === ""
-    )
-      current.link.load.window.refused(current.sentMs, now.monoMs);
     const isCutOff =
       call.target === "" ? this.#links.up.length === 0 : this.#links.get(call.target)?.phase !== "up";
     const failures = this.#links.failures.filter(
@@ -413,6 +404,7 @@ export class RetryPolicy {
   }
 
   #settle(call: Call, result: CallReply | CacheError, now: Now, out: ClientEffect[], address = ""): void {
+    if (result instanceof Error && result.code === "ERR_OVERLOADED") this.#parts.counts.refusals++;
     out.push({ kind: "settle", callId: call.id, result, address });
     this.finish(call, now, out);
   }

@@ -1,8 +1,6 @@
-// Runs a bulk call as many single calls, with bounded concurrency. Each connection's congestion window limits
-// them further (congestion-window.ts).
-//
-// Reads are started in groups, so that the reads for one node fit in one network frame. The next group starts
-// when half of the concurrency limit is free. Writes are started one by one.
+// Runs a bulk call as many single calls. It keeps a little fewer in flight than the links' windows hold,
+// which leaves room for the client's other calls. Calls start in groups, so that those for one node share a
+// frame.
 //
 // An explicit timeout covers the whole call. Otherwise an idle timeout applies: each success extends the
 // deadline of the calls in flight.
@@ -13,8 +11,10 @@ import type { CallRequest, GetOptions } from "../../core/contract/state-machine-
 import type { ClientDriver } from "../../driver/client-driver.ts";
 import type { CallResult, Waiter } from "../../driver/waiters.ts";
 
-/** The most requests in flight per bulk call: enough for efficient batches, few enough for fast replies. */
-const WINDOW = 256;
+/** The share of the windows that a bulk call fills. It must exceed a half, or they would not grow. */
+const WINDOWS_SHARE = 3 / 4;
+/** A bulk call may have two groups in flight even while no link is up. */
+const GROUP_CALLS = 128;
 /** The time allowed per key in a bulk call without an explicit timeout. `TOTAL_MS_MAX` caps the total. */
 const KEY_MS = 100;
 const TOTAL_MS_MAX = 600_000;
@@ -31,13 +31,13 @@ export function callMany(
   driver: ClientDriver,
   requests: readonly CallRequest[],
   limits: BulkLimits,
-  window = WINDOW,
+  callsMax?: number,
 ): Promise<readonly CallResult[]> {
   const start = (from: number, waiters: readonly BulkWaiter[], deadlineMs: number): void => {
     for (const [index, waiter] of waiters.entries())
       waiter.callId = driver.start(requests[from + index]!, deadlineMs, waiter);
   };
-  const plan = { count: requests.length, start, window, sliceMin: 1, isAllOrNothing: false };
+  const plan = { count: requests.length, start, callsMax, isAllOrNothing: false };
   return runMany(driver, plan, limits);
 }
 
@@ -53,17 +53,15 @@ export function getMany(
     const callId = driver.startGets({ keys: slice, get, deadlineMs }, waiters);
     for (const [index, waiter] of waiters.entries()) waiter.callId = callId + index;
   };
-  const plan = { count: keys.length, start, window: WINDOW, sliceMin: WINDOW / 2, isAllOrNothing: true };
+  const plan = { count: keys.length, start, callsMax: undefined, isAllOrNothing: true };
   return runMany(driver, plan, limits);
 }
 
 interface BulkPlan {
   readonly count: number;
   readonly isAllOrNothing: boolean;
-  /** The maximum number of calls in flight. */
-  readonly window: number;
-  /** The minimum number of calls that are started together. The last group may be smaller. */
-  readonly sliceMin: number;
+  /** A fixed limit on the calls in flight, which then start one by one. */
+  readonly callsMax: number | undefined;
   /** Starts the calls from index `from` on, one per result callback in `waiters`, and sets each `callId`. */
   readonly start: (from: number, waiters: readonly BulkWaiter[], deadlineMs: number) => void;
 }
@@ -133,6 +131,8 @@ class BulkCall {
   readonly #results: CallResult[];
   /** The result callbacks of the calls in flight. Those of finished calls are removed in batches. */
   #waiters: BulkWaiter[] = [];
+  /** The most calls in flight, as of the last group. */
+  #window = 0;
   #next = 0;
   #settled = 0;
   #isLaunching = false;
@@ -150,13 +150,15 @@ class BulkCall {
     // Prevent re-entry: a call that fails synchronously calls `launch` again from within the loop below.
     if (this.#isLaunching) return;
     this.#isLaunching = true;
-    const { count, start } = this.#plan;
+    const { count, start, callsMax } = this.#plan;
+    this.#window =
+      callsMax ?? Math.max(2 * GROUP_CALLS, Math.floor(WINDOWS_SHARE * this.#driver.core.windows));
     while (!this.#isOver && this.#next < count && this.#hasRoom()) {
       const from = this.#next;
-      this.#next = Math.min(count, from + this.#plan.window - this.#inFlight());
+      this.#next = Math.min(count, from + this.#window - this.#inFlight());
       const waiters: BulkWaiter[] = [];
       for (let index = from; index < this.#next; index++) waiters.push(new BulkWaiter(this, index));
-      if (this.#waiters.length > 2 * this.#plan.window) this.#waiters = this.#open();
+      if (this.#waiters.length > 2 * this.#window) this.#waiters = this.#open();
       this.#waiters.push(...waiters);
       start(from, waiters, this.#time.deadlineMs);
       // The bulk call may have failed inside `start`, before the new calls had IDs. Cancel those calls now.
@@ -178,7 +180,7 @@ class BulkCall {
   }
 
   #hasRoom(): boolean {
-    return this.#inFlight() + this.#plan.sliceMin <= this.#plan.window;
+    return this.#inFlight() + (this.#plan.callsMax === undefined ? GROUP_CALLS : 1) <= this.#window;
   }
 
   settle(waiter: BulkWaiter, result: CallResult): void {
@@ -208,7 +210,7 @@ class BulkCall {
 }
 
 class BulkWaiter implements Waiter {
-  readonly neverShed = true;
+  readonly priority = "bulk";
   readonly isSubCall = true;
   readonly #many: BulkCall;
   readonly index: number;

@@ -121,7 +121,7 @@ export class OpenStreams {
     // Fail at once if the node is known to be unreachable, so that it does not delay the start of the stream.
     const isDown = poll.action === "open" && this.#isDown(target);
     const deadlineMs = driver.nowMs() + (isDown ? 0 : timeoutMs);
-    const callId = driver.start({ ...poll, target }, deadlineMs, { neverShed: true, settle });
+    const callId = driver.start({ ...poll, target }, deadlineMs, { priority: "urgent", settle });
     return () => driver.cancel([callId]);
   }
 }

@@ -70,6 +70,7 @@ export class GetOrSet {
       ((work: Promise<void>): void => void new Promise((resolve) => resolve(extend(work))).catch(onError));
     const timeoutMs = this.#context.timeoutOf(given);
     const onHit = (load as TracedLoader)[ON_HIT];
-    return { key: name, timeoutMs, loadTimeoutMs, load: run, onError, onHit, waitUntil };
+    const isPatient = given.timeout === undefined && !this.#context.driver.options.isTimeoutGiven;
+    return { key: name, timeoutMs, isPatient, loadTimeoutMs, load: run, onError, onHit, waitUntil };
   }
 }

@@ -9,8 +9,9 @@ import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
 /** How long a caller without a `loadTimeout` waits for another caller's load. */
 const WAIT_LIMIT_MS = 30_000;
 /**
- * How long the first request waits at the node while another client loads the value. The wait doubles with
- * each request, up to `WAIT_MS_MAX`, so that a slow cluster gets fewer requests.
+ * The first request does not wait at the node, so that it counts in the window and a burst of them waits in
+ * the client. The second waits this long while another client loads the value. The wait doubles with each
+ * request, up to `WAIT_MS_MAX`, so that a slow cluster gets fewer requests.
  */
 const WAIT_MS_MIN = 50;
 const WAIT_MS_MAX = 400;
@@ -29,12 +30,16 @@ export function waitLimitOf({ loadTimeoutMs }: LoadPlan): number {
 /** Asks a node for a key's value, or else the right to load it. A `CacheError` is returned, not thrown. */
 export async function claimOnce(
   ports: LoaderPorts,
-  { key, timeoutMs }: Pick<LoadPlan, "key" | "timeoutMs">,
+  { key, timeoutMs, isPatient }: Pick<LoadPlan, "key" | "timeoutMs" | "isPatient">,
   { isEarly, waitMs }: Pick<ClaimRequest, "isEarly" | "waitMs">,
 ): Promise<Claimed | CacheError> {
   try {
     // The node may hold the request for `waitMs` while another client loads the key, so extend the timeout.
-    return (await ports.call({ kind: "claim", key, isEarly, waitMs }, timeoutMs + waitMs)) as Claimed;
+    return (await ports.call(
+      { kind: "claim", key, isEarly, waitMs },
+      timeoutMs + waitMs,
+      isPatient,
+    )) as Claimed;
   } catch (error) {
     if (error instanceof CacheError) return error;
     throw error;
@@ -59,7 +64,7 @@ export async function claimUntilDecided(
   { signal, untilMs, onAsking }: Claimant,
 ): Promise<Claimed | CacheError | undefined> {
   const { nowMs } = ports;
-  let waitMs = WAIT_MS_MIN;
+  let waitMs = 0;
   let refusals = 0;
   // Only a wait for another client's load restarts the timeout.
   let timeoutMs = plan.timeoutMs - (plan.spentMs ?? 0);
@@ -69,12 +74,18 @@ export async function claimUntilDecided(
     onAsking();
     const claimed = await claimOnce(
       ports,
-      { key: plan.key, timeoutMs },
+      { key: plan.key, timeoutMs, isPatient: plan.isPatient === true },
       { isEarly: isTakeover, waitMs: isTakeover ? 1 : waitMs },
     );
     if (claimed instanceof CacheError || claimed.status !== "taken" || claimed.found) return claimed;
     if (isTakeover) break;
     const tookMs = nowMs() - askedMs;
+    if (waitMs === 0) {
+      waitMs = WAIT_MS_MIN;
+      // This client's own queue may have caused the delay.
+      timeoutMs -= Math.min(tookMs, timeoutMs / 2);
+      continue;
+    }
     if (tookMs >= waitMs / 2 && tookMs < waitMs + LATE_MS) {
       waitMs = Math.min(WAIT_MS_MAX, 2 * waitMs);
       refusals = 0;

@@ -34,13 +34,13 @@ export class LoadRunner {
   /** Runs the application's `load` function without contacting the cache; the result is not stored. */
   async alone(plan: LoadPlan, abort: AbortController): Promise<Copy> {
     const loaded = await this.#load(plan, abort, undefined);
-    return this.#ports.encode({ ...loaded, isStorable: false }, { loadMs: 0, since: 0 }).copy;
+    return this.#ports.encode({ ...loaded, isStorable: false }, { key: plan.key, loadMs: 0, since: 0 }).copy;
   }
 
   /** Loads and stores without stampede protection, which nodes of older releases do not support. */
   async unclaimed(plan: LoadPlan, abort: AbortController): Promise<Copy> {
     const loaded = await this.#load(plan, abort, undefined);
-    const { copy, storable } = this.#ports.encode(loaded, { loadMs: 0, since: 0 });
+    const { copy, storable } = this.#ports.encode(loaded, { key: plan.key, loadMs: 0, since: 0 });
     const change = (form: Storable) => ({ type: "set", ...form, condition: "none", ifVersion: 0 }) as const;
     if (storable === undefined) return copy;
     const stored = this.#ports.inFlight.track(this.#store(plan.key, storable, change));
@@ -83,7 +83,7 @@ export class LoadRunner {
     const { nowMs, copyOf, encode } = this.#ports;
     const startMs = nowMs();
     const loaded = await this.#load(plan, abort, copyOf(claimed)?.());
-    return encode(loaded, { loadMs: nowMs() - startMs, since: claimed.version });
+    return encode(loaded, { key: plan.key, loadMs: nowMs() - startMs, since: claimed.version });
   }
 
   /** Stores the loaded value by compare-and-set, then gives up the right to load the key. Never rejects. */

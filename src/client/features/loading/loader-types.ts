@@ -36,6 +36,8 @@ export interface LoadPlan {
   readonly key: string;
   /** How long to wait for the cache to answer a request. After that, `load` runs without the cache. */
   readonly timeoutMs: number;
+  /** Whether the timeout is the default one, which starts again while the call waits behind a burst. */
+  readonly isPatient?: boolean;
   /** The time limit of the `load` function; 0 for no limit. */
   readonly loadTimeoutMs: number;
   /** How much of `timeoutMs` the call has used up. With all, the cache is not asked again. @default 0 */
@@ -69,7 +71,7 @@ export interface Encoded {
 
 export interface LoaderPorts {
   /** Sends a request. `timeoutMs` defaults to the client's timeout. */
-  call(request: CallRequest, timeoutMs?: number): Promise<CallReply>;
+  call(request: CallRequest, timeoutMs?: number, isPatient?: boolean): Promise<CallReply>;
   /** Gives up the right to load a key, even under overload. Never rejects. */
   release(request: Extract<CallRequest, { kind: "release" }>): Promise<void>;
   /** Whether the node at this address stores a copy of the key. */
@@ -77,7 +79,10 @@ export interface LoaderPorts {
   /** Returns a function that decodes the reply's value; `undefined` if the reply has no value. */
   copyOf(reply: Pick<ClaimReply, "found" | "format" | "value">): Copy | undefined;
   /** Encodes a load's result with its metadata. Throws ERR_INVALID_ARGUMENT for an unstorable value. */
-  encode(loaded: LoadedValue, origin: { readonly loadMs: number; readonly since: number }): Encoded;
+  encode(
+    loaded: LoadedValue,
+    origin: { readonly key: string; readonly loadMs: number; readonly since: number },
+  ): Encoded;
   nowMs(): number;
   /** The cluster's wall time. */
   wallMs(): number;

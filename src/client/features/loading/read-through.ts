@@ -23,8 +23,8 @@ import { traceFailure } from "../../calls/diagnostics.ts";
 import { encodeKept, type Origin } from "../../calls/encode-with-metadata.ts";
 import type { CallReply, GetOptions } from "../../core/contract/state-machine-types.ts";
 import { closedError } from "../../driver/call-errors.ts";
-import type { ClientDriver } from "../../driver/client-driver.ts";
-import { SingleWaiter } from "../../driver/waiters.ts";
+import type { CallLimits, ClientDriver } from "../../driver/client-driver.ts";
+import { type Scheduling, SingleWaiter } from "../../driver/waiters.ts";
 import type { Decode } from "../../values/value-codec.ts";
 import { Loader } from "./loader.ts";
 import type { Copy, Encoded, LoadedValue, LoadPlan } from "./loader-types.ts";
@@ -41,6 +41,8 @@ interface ReadLimits {
 const EXPIRY_TABLE_SIZE = 4_096;
 
 const ignore = (): void => {};
+/** The end of a load goes first, because other clients wait for it. Its own caller does not. */
+const URGENT: Scheduling = Object.freeze({ priority: "urgent", isPatient: true });
 const SUB_CALL = Object.freeze({ isSubCall: true });
 /** Error codes that mean the cache did not answer within the caller's timeout. */
 const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
@@ -59,10 +61,10 @@ export class ReadThrough {
     this.#driver = driver;
     this.#decode = driver.options.decode;
     this.#stats = stats;
-    // The loader's requests bypass load shedding: a client whose `claim` is shed would load without a lease.
-    const limits = (timeoutMs = driver.options.timeoutMs) => ({
+    const limits = (timeoutMs = driver.options.timeoutMs, scheduling = URGENT): CallLimits => ({
       deadlineMs: driver.nowMs() + timeoutMs,
-      neverShed: true,
+      priority: scheduling.priority,
+      isPatient: scheduling.isPatient,
       isSubCall: true,
     });
     const closing = new AbortController();
@@ -92,9 +94,10 @@ export class ReadThrough {
       },
     });
     this.#loader = new Loader({
-      call: async (request, timeoutMs) => {
+      call: async (request, timeoutMs, isPatient) => {
         const askedMs = driver.nowMs();
-        const reply = await driver.call(request, limits(timeoutMs)).catch((error: unknown) => {
+        const scheduling = request.kind === "claim" ? { isPatient } : URGENT;
+        const reply = await driver.call(request, limits(timeoutMs, scheduling)).catch((error: unknown) => {
           // A node that refuses a claim at once still serves hits.
           if (request.kind === "claim" && isOutage(error) && driver.nowMs() - askedMs >= timeoutMs! / 2)
             void this.#outages.suspect(request.key);
@@ -139,7 +142,7 @@ export class ReadThrough {
         this.#stats.read(false);
         return await this.#loader.fetch({ ...plan, spentMs: plan.timeoutMs }, signal);
       }
-      if (near === undefined && !isQuorum && this.#expectsMiss(key) && !this.#loader.isFetching(key))
+      if (near === undefined && !isQuorum && this.#claimsFirst(key))
         return await this.#loader.fetch({ read, ...plan }, signal);
       const askedMs = near === undefined ? this.#driver.nowMs() : 0;
       const reply = near ?? (await unlessAborted(this.#read(plan, get), signal));
@@ -147,7 +150,8 @@ export class ReadThrough {
       this.#stats.read(isFound);
       if (!isFound) {
         const tookMs = near === undefined ? this.#driver.nowMs() - askedMs : 0;
-        const missed = { ...plan, spentMs: spentOn(reply, tookMs, plan), ...(isQuorum && { confirm: read }) };
+        const spentMs = spentOn(reply, { tookMs, isInBurst: core.queued > 0 }, plan);
+        const missed = { ...plan, spentMs, ...(isQuorum && { confirm: read }) };
         return await this.#loader.fetch(missed, signal);
       }
       plan.onHit?.();
@@ -168,7 +172,7 @@ export class ReadThrough {
     return isNegativeOrPlaceholder({ format, value }) ? NOTHING : () => this.#decode(format, value);
   }
 
-  #encode(loaded: LoadedValue, origin: Origin): Encoded {
+  #encode(loaded: LoadedValue, origin: Origin & { readonly key: string }): Encoded {
     const isNothing = loaded.value === undefined;
     if (isNothing && loaded.emptyMs === 0) return { copy: NOTHING, storable: undefined };
     const { hashes, core, options } = this.#driver;
@@ -178,7 +182,8 @@ export class ReadThrough {
       const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { isNothing, ...origin });
       const copy = isNothing ? NOTHING : () => this.#decode(format, bytes);
       const isTooLarge = bytes.length > core.view.valueBytesMax;
-      if (isTooLarge && loaded.isStorable) this.#stats.lostTotal++;
+      if (isTooLarge && loaded.isStorable)
+        this.#notStored(origin.key, tooLarge(bytes.length, core.view.valueBytesMax));
       const storable = loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined;
       return { copy, storable };
     } catch (error) {
@@ -187,14 +192,20 @@ export class ReadThrough {
         throw error;
       }
       // The value is too large to encode, so callers get a `structuredClone` of it and it is not cached.
-      this.#stats.lostTotal++;
+      if (loaded.isStorable) this.#notStored(origin.key, error);
       return { copy: () => structuredClone(loaded.value), storable: undefined };
     }
   }
 
-  #expectsMiss(key: string): boolean {
+  #notStored(key: string, error: CacheError): void {
+    this.#stats.lostTotal++;
+    traceFailure({ operation: "store", key }, error);
+  }
+
+  /** Whether to skip the read, because a miss is likely. In a burst, reads find the hits far sooner. */
+  #claimsFirst(key: string): boolean {
     const endsMs = this.#expiriesMs?.[slotOfKey(key) % EXPIRY_TABLE_SIZE] ?? 0;
-    return endsMs <= this.#driver.wallMs();
+    return endsMs <= this.#driver.wallMs() && !this.#loader.isFetching(key) && this.#driver.core.queued === 0;
   }
 
   #recordExpiry(key: string, held: Pick<GetReply, "found" | "expiresAt" | "format" | "value">): void {
@@ -232,10 +243,26 @@ function isOutage(error: unknown): boolean {
   return error instanceof CacheError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_NO_QUORUM");
 }
 
-/** A read that was answered leaves half of the timeout, because this process may have caused its delay. */
-function spentOn(reply: unknown, tookMs: number, { timeoutMs }: LoadPlan): number {
-  if (!(reply instanceof CacheError)) return Math.min(tookMs, timeoutMs / 2);
-  return NO_ANSWER_CODES.includes(reply.code) ? timeoutMs : tookMs;
+/**
+ * The part of the timeout that a read has used. One that was answered leaves half, because this process may
+ * have caused its delay. A patient call does not count a wait behind other calls at all.
+ */
+function spentOn(
+  reply: unknown,
+  { tookMs, isInBurst }: { tookMs: number; isInBurst: boolean },
+  plan: LoadPlan,
+): number {
+  const error = reply instanceof CacheError ? reply : undefined;
+  const wasQueued =
+    error === undefined ? isInBurst : error.code === "ERR_OVERLOADED" || "queuedMs" in error.details;
+  if (plan.isPatient && wasQueued) return 0;
+  if (error === undefined) return Math.min(tookMs, plan.timeoutMs / 2);
+  return NO_ANSWER_CODES.includes(error.code) ? plan.timeoutMs : tookMs;
+}
+
+function tooLarge(size: number, sizeMax: number): CacheError {
+  const message = `The loaded value was not stored: it has ${size} bytes, and the limit is ${sizeMax}`;
+  return new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
 }
 
 function cancelling(timer: NodeJS.Timeout): () => void {

@@ -36,12 +36,23 @@ export class Locks {
     driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
   }
 
-  askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): SendLockRequest {
+  /**
+   * @param isHeld Whether the caller has the lock. Its requests then go ahead of the client's other calls.
+   */
+  askOf(
+    { key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">,
+    isHeld = (): boolean => false,
+  ): SendLockRequest {
     const driver = this.#driver;
     return lockRequestSender(key, driver.hashes, (request) => {
       const waitMs = request.kind === "queue" ? request.waitMs : 0;
       const sent = request.kind === "write" ? { write: driver.options.write, ...request } : request;
-      return driver.call(sent, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isSubCall: true });
+      const priority = isHeld() ? "urgent" : "single";
+      return driver.call(sent, {
+        deadlineMs: driver.nowMs() + timeoutMs + waitMs,
+        isSubCall: true,
+        priority,
+      });
     });
   }
 
@@ -53,7 +64,10 @@ export class Locks {
       if (this.#driver.isClosed) throw closedError("no");
       const { wallMs } = this.#driver;
       const parameters = { id: randomUUID(), leaseMs, waitMs, as, wallMs, arrivedAt: arrivalTime(wallMs()) };
-      const call = new LockCall(this.askOf(plan), parameters);
+      const call: LockCall = new LockCall(
+        this.askOf(plan, () => call.machine.token !== 0),
+        parameters,
+      );
       const leave = (): void => void call.leave();
       this.#calls.add(call);
       call.onPhase((phase) => {

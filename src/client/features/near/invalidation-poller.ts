@@ -20,7 +20,7 @@ const IDLE_MS_MAX = 30_000;
  * A result callback that ignores the reply, for reports of which keys the near cache has served. A failed
  * report is not retried: each key is reported again after its next hit.
  */
-const BEST_EFFORT: Waiter = { neverShed: true, settle: () => {} };
+const BEST_EFFORT: Waiter = { priority: "urgent", settle: () => {} };
 
 export interface InvalidationPollerPorts {
   nowMs(): number;
@@ -76,7 +76,7 @@ export class InvalidationPoller {
         else
           this.#ports.changed(changes.told(address, result, nowMs, this.#ports.nowMs()), result.invalidated);
       };
-      this.#ports.call(request, nowMs + PAUSE_MS_MAX, { neverShed: true, settle });
+      this.#ports.call(request, nowMs + PAUSE_MS_MAX, { priority: "urgent", settle });
     }
   }
 }

@@ -377,7 +377,6 @@ function follow(
   onEnd: (result: CallResult | undefined, address: string | undefined) => void,
 ): Waiter {
   return {
-    neverShed: waiter.neverShed === true,
     isSubCall: waiter.isSubCall === true,
     settle(result, address) {
       onEnd(result, address);

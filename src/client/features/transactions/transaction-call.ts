@@ -27,7 +27,12 @@ export async function transaction<T>(
   const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
   if (driver.isClosed) await context.rejectClosed("no");
   const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
-  const call = (request: CallRequest) => driver.call(request, { ...context.limits(given), isSubCall: true });
+  const call = (request: CallRequest) =>
+    driver.call(request, {
+      ...context.limits(given),
+      isSubCall: true,
+      priority: request.kind === "write" ? "urgent" : "single",
+    });
   const ports: RunPorts = {
     nameOf: (key) => context.fullKey(key),
     callOf: (key) => context.callOf("transaction", key, undefined),

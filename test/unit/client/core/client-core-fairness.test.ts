@@ -41,7 +41,7 @@ test("ClientCore lets a bulk call that is refused take no tokens from calls that
           ? undefined
           : 0;
   }
-  for (const key of bulkKeys) harness.set(key, 10_000, { neverShed: true });
+  for (const key of bulkKeys) harness.set(key, 10_000, { priority: "bulk" });
   harness.advance(1_000);
 
   const singles = singleKeys.map((key) => harness.get(key, 1_000));

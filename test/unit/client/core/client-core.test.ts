@@ -481,14 +481,15 @@ test("ClientCore counts retries, failovers and timeouts as a node dies and the o
     for (const node of harness.nodes) node.answer = () => undefined;
   };
 
-  expect(countsAfter(() => {})).toEqual({ retries: 0, failovers: 0, timeouts: 0 });
+  expect(countsAfter(() => {})).toEqual({ retries: 0, failovers: 0, timeouts: 0, refusals: 0 });
   expect(countsAfter(() => harness.kill(harness.replicasOf("a")[0]!))).toEqual({
     retries: 1,
     failovers: 1,
     timeouts: 0,
+    refusals: 0,
   });
-  expect(countsAfter(() => {})).toEqual({ retries: 1, failovers: 2, timeouts: 0 });
-  expect(countsAfter(ignoreCalls)).toEqual({ retries: 1, failovers: 2, timeouts: 1 });
+  expect(countsAfter(() => {})).toEqual({ retries: 1, failovers: 2, timeouts: 0, refusals: 0 });
+  expect(countsAfter(ignoreCalls)).toEqual({ retries: 1, failovers: 2, timeouts: 1, refusals: 0 });
 });
 
 describe("ClientCore deadlines", () => {
@@ -1029,30 +1030,8 @@ describe("ClientCore under load", () => {
       expect(made).toBeGreaterThan(4_000);
     });
 
-    test("refuses a new call at once when 512 wait here, only if it would wait for half of its time", () => {
-      const harness = Harness.connected({ nodes: 1, replicas: 1 });
-      const [node] = harness.nodes;
-      let isRefusing = true;
-      node!.answer = ({ id }) => (isRefusing ? refusal(id) : undefined);
-      for (let round = 0; round < 15; round++) {
-        for (let index = 0; index < 20; index++) harness.get(`warm ${round} ${index}`);
-        harness.advance(10);
-      }
-      isRefusing = false;
-
-      const burst = Array.from({ length: 600 }, (_, index) => harness.get(`key ${index}`, 5_000));
-      harness.advance(300);
-      const patient = harness.get("patient", 5_000);
-      const hurried = harness.get("hurried", 500);
-
-      expect(burst.map((call) => harness.result(call))).toEqual(burst.map(() => undefined));
-      expect(harness.result(patient)).toBeUndefined();
-      expect(harness.error(hurried)).toMatchObject({ code: "ERR_OVERLOADED" });
-      expect(harness.settled.get(hurried)?.atMs).toBe(harness.nowMs);
-    });
-
     test("refuses a queued get without sending it when it is late and a later one waits", () => {
-      const harness = Harness.connected({ nodes: 1, replicas: 1 });
+      const harness = Harness.connected({ nodes: 1, replicas: 1, timing: { linkBytesMax: 500_000 } });
       const asked = new Set<string>();
       harness.nodes[0]!.answer = (request) => {
         if (request.kind === "get") asked.add(request.key);
@@ -1081,31 +1060,61 @@ describe("ClientCore under load", () => {
 
       for (const call of calls) expect(harness.result(call)).toMatchObject({ kind: "got" });
     });
+  });
 
-    test("says beforehand what it would refuse, and refuses no call of a bulk call", () => {
-      const harness = Harness.connected({ nodes: 1, replicas: 1 });
-      const [node] = harness.nodes;
-      node!.answer = () => 20;
-      const question = { kind: "get", key: "k", want: "value" } as const;
-      const refusal = () => harness.core.refusalOf(question, harness.nowMs + 1_000, harness.nowMs);
-      for (let index = 0; index < 2_000; index++) harness.get(`warm ${index}`);
+  describe("ClientCore, with a queue that takes two seconds,", () => {
+    /** One node serves ten calls at a time, in 10 ms. */
+    function flooded() {
+      const harness = Harness.connected({ nodes: 1, replicas: 1, timing: { linkBytesMax: 5_200 } });
+      harness.nodes[0]!.answer = () => 8;
+      const flood = Array.from({ length: 2_000 }, (_, index) => harness.set(`key ${index}`, 5_000));
+      return { harness, flood };
+    }
+
+    test.each(["urgent", "bulk"] as const)("answers a new %s call at once", (priority) => {
+      const { harness } = flooded();
+
+      const call = harness.set("other", 1_000, { priority });
+      harness.advance(30);
+
+      expect(harness.result(call)).toMatchObject({ kind: "written" });
+    });
+
+    test("fails a single call at its deadline with ERR_OVERLOADED, and says what to do", () => {
+      const { harness } = flooded();
+
+      const call = harness.set("other");
+      harness.advance(1_000);
+
+      expect(harness.error(call)).toMatchObject({
+        code: "ERR_OVERLOADED",
+        applied: "no",
+        details: { retryAfterMs: 100 },
+      });
+      expect(harness.error(call).message).toMatch(/setMany.*timeout/);
+      expect(harness.core.troubleCounts).toMatchObject({ refusals: 1, timeouts: 0 });
+      expect(harness.core.queued).toBeGreaterThan(900);
+    });
+
+    test.each([
+      ["answers", () => 8, "got"],
+      ["stops answering", () => undefined, "ERR_TIMEOUT"],
+    ])("keeps a patient call beyond its timeout only while the node answers: it %s", (_, answer, outcome) => {
+      const { harness } = flooded();
+      const request = { kind: "get", key: "other", want: "exists" } as const;
+      harness.feed({
+        kind: "call",
+        callId: 9_999,
+        request,
+        deadlineMs: harness.nowMs + 1_000,
+        isPatient: true,
+      });
       harness.advance(100);
-      expect(refusal()).toBeUndefined();
+      harness.nodes[0]!.answer = answer;
 
-      node!.answer = () => undefined;
-      const burst = Array.from({ length: 40_000 }, (_, index) => harness.get(`key ${index}`, 5_000));
-      expect(refusal()).toBeUndefined();
-      expect(burst.some((call) => harness.result(call) !== undefined)).toBe(false);
-      // Advance until the queue has stood for over half of a call's time.
-      harness.advance(510);
+      harness.advance(outcome === "got" ? 2_100 : 900);
 
-      expect(refusal()).toMatchObject({ code: "ERR_OVERLOADED", details: { retryAfterMs: 100 } });
-      const bulk = 1_000_000;
-      const deadlineMs = harness.nowMs + 1_000;
-      harness.feed({ kind: "call", callId: bulk, request: question, deadlineMs, neverShed: true });
-      expect(harness.result(bulk)).toBeUndefined();
-      const late = harness.get("late");
-      expect(harness.error(late)).toMatchObject({ code: "ERR_OVERLOADED" });
+      expect(harness.result(9_999)).toMatchObject(outcome === "got" ? { kind: outcome } : { code: outcome });
     });
   });
 
@@ -1208,7 +1217,7 @@ describe("ClientCore with one address to ask", () => {
       harness.call({ kind: "count", target: node!.address, slots: [] });
 
     const { address: target } = node!;
-    harness.call({ kind: "release", target, key: "k", version: 1, restMs: 0 }, 1_000, true);
+    harness.call({ kind: "release", target, key: "k", version: 1, restMs: 0 }, 1_000, "urgent");
     harness.advance(10);
 
     expect(node!.requests.length).toBeLessThan(3_000);

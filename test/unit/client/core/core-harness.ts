@@ -12,6 +12,7 @@ import type {
   ClientEffect,
   ClientInput,
   GetOptions,
+  Priority,
 } from "../../../../src/client/core/contract/state-machine-types.ts";
 import type { ClientTiming } from "../../../../src/client/core/contract/timeouts-and-limits.ts";
 import type { Liveness, RingState } from "../../../../src/core/messages/members.ts";
@@ -137,9 +138,9 @@ export class Harness {
     return slotList.map((id) => this.node(id));
   }
 
-  call(request: CallRequest, timeoutMs = 1_000, neverShed = false): number {
+  call(request: CallRequest, timeoutMs = 1_000, priority: Priority = "single"): number {
     const callId = ++this.#callId;
-    this.feed({ kind: "call", callId, request, deadlineMs: this.nowMs + timeoutMs, neverShed });
+    this.feed({ kind: "call", callId, request, deadlineMs: this.nowMs + timeoutMs, priority });
     return callId;
   }
 
@@ -159,10 +160,10 @@ export class Harness {
   set(
     key: string,
     timeoutMs?: number,
-    { value = new Uint8Array(3), neverShed = false }: { value?: Uint8Array; neverShed?: boolean } = {},
+    { value = new Uint8Array(3), priority = "single" }: { value?: Uint8Array; priority?: Priority } = {},
   ): number {
     const change = { type: "set", value, format: 2, ttlMs: 0, condition: "none", ifVersion: 0 } as const;
-    return this.call({ kind: "write", key, change }, timeoutMs, neverShed);
+    return this.call({ kind: "write", key, change }, timeoutMs, priority);
   }
 
   result(callId: number): CallReply | CacheError | undefined {

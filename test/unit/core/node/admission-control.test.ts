@@ -7,10 +7,12 @@ import {
   YIELD_MS,
 } from "../../../../src/core/node/admission-control.ts";
 
+const frameOf = (waitedMs: number, client = 1, count = 1) => ({ client, count, waitedMs });
+
 /** Returns the admission decision for each frame, given as [time, time spent in the queue]. */
-function run(frames: readonly (readonly [atMs: number, waitedMs: number])[]): readonly number[] {
+function run(frames: readonly (readonly [atMs: number, waitedMs: number])[]): readonly boolean[] {
   const admission = new AdmissionControl();
-  return frames.map(([atMs, waitedMs]) => admission.consider(waitedMs, atMs));
+  return frames.map(([atMs, waitedMs]) => admission.refuses(frameOf(waitedMs), atMs));
 }
 
 /** Returns one frame for every 5 ms of the period, each of which was queued for `waitedMs`. */
@@ -33,8 +35,8 @@ describe("AdmissionControl", () => {
         index % 15 === 0 ? 3 : waitedMs,
       ]),
     ],
-  ])("consider admits %s", (_name, frames) => {
-    expect(run(frames).every((retryAfterMs) => retryAfterMs === 0)).toBe(true);
+  ])("refuses admits %s", (_name, frames) => {
+    expect(run(frames)).not.toContain(true);
   });
 
   test("refuses only requests that waited longer than the target during overload", () => {
@@ -42,29 +44,45 @@ describe("AdmissionControl", () => {
     const atMs = STANDING_MS + 10;
     const results = run([...standing, [atMs, TARGET_MS], [atMs + 1, TARGET_MS - 1], [atMs + 2, TARGET_MS]]);
 
-    expect(results.slice(0, -4).every((each) => each === 0)).toBe(true);
-    expect(results.slice(-4).map((each) => each > 0)).toEqual([true, true, false, true]);
+    expect(results.slice(0, -4)).not.toContain(true);
+    expect(results.slice(-4)).toEqual([true, true, false, true]);
+  });
+
+  test.each([
+    ["waits as long", TARGET_MS],
+    ["does not wait", 0],
+  ])("refuses the heaviest connection alone, beside a light one that %s", (_, lightMs) => {
+    const admission = new AdmissionControl();
+    const refused = new Set<number>();
+
+    for (const [atMs] of steady(0, 4 * STANDING_MS, 0))
+      for (const frame of [frameOf(TARGET_MS, 7, 100), frameOf(lightMs, 8)])
+        if (admission.refuses(frame, atMs)) refused.add(frame.client);
+
+    expect([...refused]).toEqual([7]);
+    expect(admission.heaviest).toBe(7);
   });
 
   test("review ends the overload after a period without delayed requests", () => {
     const admission = new AdmissionControl();
-    for (const [atMs, waitedMs] of steady(0, STANDING_MS + 5, TARGET_MS)) admission.consider(waitedMs, atMs);
+    for (const [atMs, waitedMs] of steady(0, STANDING_MS + 5, TARGET_MS))
+      admission.refuses(frameOf(waitedMs), atMs);
     expect(admission.isRefusing).toBe(true);
 
-    admission.consider(1, STANDING_MS + CALM_MS - 1);
+    admission.refuses(frameOf(1), STANDING_MS + CALM_MS - 1);
     expect(admission.isRefusing).toBe(true);
     admission.review(STANDING_MS + CALM_MS);
 
     expect(admission.isRefusing).toBe(false);
-    expect(admission.consider(TARGET_MS, STANDING_MS + CALM_MS + 1)).toBe(0);
+    expect(admission.refuses(frameOf(TARGET_MS), STANDING_MS + CALM_MS + 1)).toBe(false);
   });
 
   test("sheds no request after an event loop stall", () => {
     const admission = new AdmissionControl();
-    admission.consider(TARGET_MS, 0);
+    admission.refuses(frameOf(TARGET_MS), 0);
     admission.stalled();
 
-    expect(admission.consider(TARGET_MS, STANDING_MS)).toBe(0);
+    expect(admission.refuses(frameOf(TARGET_MS), STANDING_MS)).toBe(false);
   });
 
   test("slows background work for a while when a CPU quota has paused the process", () => {
@@ -79,7 +97,7 @@ describe("AdmissionControl", () => {
     const admission = new AdmissionControl();
     expect(admission.isBusy(0)).toBe(false);
 
-    admission.consider(YIELD_MS, 10);
+    admission.refuses(frameOf(YIELD_MS), 10);
 
     expect([admission.isBusy(10), admission.isBusy(259), admission.isBusy(260)]).toEqual([true, true, false]);
   });

@@ -1,19 +1,32 @@
-import { describe, expect, test } from "vitest";
-import { RoundRobinScheduler } from "../../../../src/io/flow-control/round-robin-scheduler.ts";
+import { describe, expect, test, vi } from "vitest";
+import {
+  RoundRobinScheduler,
+  type Step,
+  TURN_MS,
+} from "../../../../src/io/flow-control/round-robin-scheduler.ts";
 
-const LARGE = 1024 * 1024;
 const turn = () => new Promise(setImmediate);
 
-describe("RoundRobinScheduler", () => {
-  test("runs one step with large output per event loop turn, in order of arrival", async () => {
-    const turns = new RoundRobinScheduler();
-    const order: string[] = [];
-    const stepOf = (name: string) => () => {
+/** A scheduler whose clock moves only when a step says so. */
+function start() {
+  let nowMs = 0;
+  const turns = new RoundRobinScheduler({ nowMs: () => nowMs });
+  const order: string[] = [];
+  const stepOf = (name: string, { ms = 0, repeats = false } = {}): Step => ({
+    run() {
       order.push(name);
-      return LARGE;
-    };
+      nowMs += ms;
+      if (repeats) turns.next(this);
+    },
+  });
+  return { turns, order, stepOf };
+}
 
-    for (const name of ["a", "b", "c"]) turns.next(stepOf(name));
+describe("RoundRobinScheduler", () => {
+  test("runs one long step per event loop turn, in order of arrival", async () => {
+    const { turns, order, stepOf } = start();
+
+    for (const name of ["a", "b", "c"]) turns.next(stepOf(name, { ms: TURN_MS }));
     const seen = [order.length];
     for (let count = 0; count < 3; count++) {
       await turn();
@@ -24,49 +37,30 @@ describe("RoundRobinScheduler", () => {
     expect(order).toEqual(["a", "b", "c"]);
   });
 
-  test("runs all steps in one turn when their output is small", async () => {
-    const turns = new RoundRobinScheduler();
-    let steps = 0;
+  test("runs all steps in one turn when they are short", async () => {
+    const { turns, order, stepOf } = start();
 
-    for (let index = 0; index < 50; index++)
-      turns.next(() => {
-        steps++;
-        return 100;
-      });
+    for (let index = 0; index < 50; index++) turns.next(stepOf("short", { ms: TURN_MS / 100 }));
     await turn();
 
-    expect(steps).toBe(50);
+    expect(order).toHaveLength(50);
   });
 
   test("queues a rescheduled step behind the others", async () => {
-    const turns = new RoundRobinScheduler();
-    const order: string[] = [];
-    const greedy = () => {
-      order.push("greedy");
-      turns.next(greedy);
-      return LARGE;
-    };
-    const modest = () => order.push("modest");
+    const { turns, order, stepOf } = start();
+    const greedy = stepOf("greedy", { ms: TURN_MS, repeats: true });
 
     turns.next(greedy);
-    turns.next(modest);
+    turns.next(stepOf("modest"));
     for (let count = 0; count < 3; count++) await turn();
     turns.leave(greedy);
 
     expect(order.slice(0, 3)).toEqual(["greedy", "modest", "greedy"]);
   });
 
-  test("skips a removed step, and runs at most 64 steps without output per turn", async () => {
-    const turns = new RoundRobinScheduler();
-    let steps = 0;
-    const idle = () => {
-      steps++;
-      turns.next(idle);
-      return 0;
-    };
-    const gone = () => {
-      throw new Error("It has left");
-    };
+  test("skips a removed step, and runs at most 64 steps per turn", async () => {
+    const { turns, order, stepOf } = start();
+    const [gone, idle] = [stepOf("gone"), stepOf("idle", { repeats: true })];
 
     turns.next(gone);
     turns.leave(gone);
@@ -75,6 +69,20 @@ describe("RoundRobinScheduler", () => {
     turns.leave(idle);
     await turn();
 
-    expect(steps).toBe(64);
+    expect(order).toEqual(Array(64).fill("idle"));
+  });
+
+  test("runs other steps while one is blocked, and that one afterwards", async () => {
+    const { turns, order, stepOf } = start();
+    let isBlocked = true;
+
+    turns.next({ ...stepOf("blocked"), isBlocked: () => isBlocked });
+    await turn();
+    turns.next(stepOf("free"));
+    await turn();
+    expect(order).toEqual(["free"]);
+    isBlocked = false;
+
+    await vi.waitFor(() => expect(order).toEqual(["free", "blocked"]));
   });
 });

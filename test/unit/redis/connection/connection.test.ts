@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { expect, test, vi } from "vitest";
+import { RoundRobinScheduler } from "../../../../src/io/flow-control/round-robin-scheduler.ts";
 import { Connection, type ConnectionPorts } from "../../../../src/redis/connection/connection.ts";
 import { StallCheck } from "../../../../src/redis/failover/stall-check.ts";
 
@@ -13,6 +14,8 @@ test("Connection leaves in the socket what comes while the node has enough to do
     limits: { argumentsMax: 10, argumentBytesMax: 1024 * 1024, requestBytesMax: 1024 * 1024 },
     stalls: new StallCheck({ detectStall: () => {}, connections: () => [], nowMs: () => 0 }),
     nowMs: () => 0,
+    turns: new RoundRobinScheduler({ nowMs: () => 0 }),
+    onRead: () => {},
     barrier: { pass: (handle: () => void) => handle() },
     commandOf: () => undefined,
     wake: () => {},

@@ -1,11 +1,13 @@
 import { expect, test } from "vitest";
+import type { Priority } from "../../../../../src/client/core/contract/state-machine-types.ts";
 import { CallQueue } from "../../../../../src/client/core/flow-control/call-queue.ts";
 import { Call } from "../../../../../src/client/core/requests/call.ts";
 
-function call(id: number, attemptCount = 0): Call {
+function call(id: number, attemptCount = 0, priority: Priority = "single"): Call {
   const request = { kind: "get", key: `k${id}`, want: "value" } as const;
   const made = new Call(id, request, id, { startMs: 0, deadlineMs: 1_000 });
   made.attemptCount = attemptCount;
+  made.priority = priority;
   return made;
 }
 
@@ -16,7 +18,7 @@ test("CallQueue hands out what was refused before what is new, each in the order
   queue.add(calls[0]!);
 
   expect(queue.size).toBe(5);
-  expect(queue.oldest?.id).toBe(1);
+  expect(queue.oldestSingle?.id).toBe(1);
   queue.delete(calls[2]!);
   queue.delete(calls[2]!);
   const order: number[] = [];
@@ -29,6 +31,21 @@ test("CallQueue hands out what was refused before what is new, each in the order
   expect(queue.size).toBe(0);
 });
 
+test("CallQueue hands out urgent calls first, and then single and bulk calls in turns", () => {
+  const queue = new CallQueue();
+  const calls = [
+    call(1, 0, "bulk"),
+    call(2, 1, "bulk"),
+    call(3, 0, "bulk"),
+    call(4),
+    call(5),
+    call(6, 0, "urgent"),
+  ];
+  for (const each of calls) queue.add(each);
+
+  expect(queue.takeAll().map(({ id }) => id)).toEqual([6, 4, 1, 5, 2, 3]);
+});
+
 test("CallQueue gives up all its calls at once, and they may wait elsewhere", () => {
   const [queue, other] = [new CallQueue(), new CallQueue()];
   const calls = [call(1), call(2), call(3, 1)];
@@ -39,5 +56,5 @@ test("CallQueue gives up all its calls at once, and they may wait elsewhere", ()
   queue.delete(calls[0]!);
 
   expect(taken.map(({ id }) => id)).toEqual([3, 1, 2]);
-  expect([queue.size, other.size, other.oldest?.id]).toEqual([0, 3, 1]);
+  expect([queue.size, other.size, other.oldestSingle?.id]).toEqual([0, 3, 1]);
 });

@@ -33,11 +33,11 @@ function linkOf(state: NodeState, index: number): NodeLink {
   const { latencyMs = 2, silentMs = 0, inFlight = 1, writtenAgoMs = NOW_MS, lateAgoMs } = state;
   const link = new NodeLink(`n${index}`, CLIENT_TIMING, 0);
   const heardMs = NOW_MS - silentMs;
-  link.load.window.answered(0, 0, 1);
+  link.load.base.sample(1, 1);
   link.health.heard(heardMs);
-  link.answered(heardMs - latencyMs, { monoMs: heardMs, wallMs: 0 }, 0);
+  link.health.answered(heardMs - latencyMs, heardMs);
   if (state.isTransferring) link.health.progressed(heardMs);
-  for (let count = 0; count < inFlight; count++) link.sent(0, heardMs);
+  for (let count = 0; count < inFlight; count++) link.sent({ sentMs: heardMs, bytes: 0, cost: 1 }, heardMs);
   if (lateAgoMs !== undefined) link.health.circuitBreaker.failed(0, NOW_MS - lateAgoMs);
   link.health.writtenMs = NOW_MS - writtenAgoMs;
   link.health.isResponsive = state.isResponsive ?? true;

@@ -156,8 +156,10 @@ describe("ClientCore with one slow node", () => {
 
 describe("ClientCore with nodes that are not slow", () => {
   test("gives a far node the time that it needs", () => {
-    const harness = Harness.connected();
+    const harness = new Harness();
     for (const name of ["n1", "n2"]) harness.node(name).delayMs = 90;
+    harness.start();
+    harness.advance(1_000);
     warmUp(harness);
     harness.advance(3_000);
     const requestsMade = () => harness.nodes.reduce((sum, { requests }) => sum + requests.length, 0);

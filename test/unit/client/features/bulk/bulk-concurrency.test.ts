@@ -16,6 +16,7 @@ interface Open {
 class SlowDriver
   implements Pick<ClientDriver, "nowMs" | "hold" | "start" | "startGets" | "extend" | "cancel">
 {
+  readonly core = { windows: 0 };
   readonly #open = new Map<number, Open>();
   readonly #perMs: number;
   #timeMs = 0;

@@ -165,10 +165,11 @@ describe("Loader", () => {
 
     expect(await loader.fetch(plan(async () => 1))).toBe(9);
     expect([kinds(), loads]).toEqual([["claim", "claim", "claim"], []]);
-    // The wait doubles with each request, so a slow cluster is polled less and less often.
-    expect(calls.map((call) => call.kind === "claim" && call.waitMs)).toEqual([50, 100, 200]);
+    // The first request does not wait. The wait then doubles, so a slow cluster is polled less and less
+    // often.
+    expect(calls.map((call) => call.kind === "claim" && call.waitMs)).toEqual([0, 50, 100]);
     // Each timeout is the caller's 30 ms plus the wait for the other client's load.
-    expect(timeouts).toEqual([80, 130, 230]);
+    expect(timeouts).toEqual([30, 80, 130]);
   });
 
   test("answers what is stale at once, and renews it behind", async () => {
@@ -279,7 +280,7 @@ describe("Loader", () => {
   });
 
   test.each([
-    [20, [60]],
+    [20, [10]],
     [30, []],
   ])(
     "fetch claims with what is left of the timeout when the read has used %i ms of 30",
@@ -324,7 +325,13 @@ describe("Loader", () => {
     claims = [{ ...NONE, status: "taken" }];
 
     expect(await loader.fetch(plan(async () => 8, { loadTimeoutMs: 200 }))).toBe(8);
-    expect(calls.map((call) => call.kind === "claim" && call.isEarly)).toEqual([false, false, false, true]);
+    expect(calls.map((call) => call.kind === "claim" && call.isEarly)).toEqual([
+      false,
+      false,
+      false,
+      false,
+      true,
+    ]);
   });
 
   test.each([
@@ -370,7 +377,7 @@ describe("Loader", () => {
     const value = loader.fetch(plan(async () => 8, { timeoutMs: 1_000 }));
     for (const ms of [10, 30, 90]) await fire(ms);
 
-    expect([await value, kinds().length, stats.aloneTotal]).toEqual([8, 4, 1]);
+    expect([await value, kinds().length, stats.aloneTotal]).toEqual([8, 5, 1]);
   });
 
   test("lets a caller that shares a hung load take over after 30 s", async () => {
