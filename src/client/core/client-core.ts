@@ -1,3 +1,12 @@
+// The client as a pure state machine. The driver carries out its effects; the simulator runs it under virtual
+// time.
+//
+//   input --> calls       the open calls
+//         |     --> retry policy  which node each call tries next, and when it ends
+//         |     --> attempts      requests in flight, and the calls queued behind them
+//         --> links       connections to the nodes
+//         --> view        the cluster topology, as the nodes push it
+
 import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Prng } from "../../base/hashing/prng.ts";
 import { compareIds } from "../../base/ids.ts";
