@@ -137,7 +137,10 @@ export class OwnerHandover {
     return isFailover && view.mayBeInSync(owner) ? owner : undefined;
   }
 
-  /** Whether the slot has just changed its owner, or will, which other nodes may learn first. */
+  /**
+   * Whether a recent or planned ring change gives the slot another owner. A planned one counts because other
+   * nodes may adopt the new ring before this node does.
+   */
   #isMoving(slot: Slot, now: Now): boolean {
     const { ring, plannedRing = ring } = this.#context.view;
     return plannedRing?.ownerOf(slot) !== ring?.ownerOf(slot) || this.#previousOwner(slot, now) !== undefined;

@@ -14,7 +14,10 @@ import { monotonicMs } from "../time/clock.ts";
 import { setTimeout } from "../time/real-timers.ts";
 import { isLookupPrompt } from "./lookup-probe.ts";
 
-/** An answer that took this long may find its dial out of time. Faster answers are never reused. */
+/**
+ * If a lookup takes this long, the dial that started it may time out, so the next dial reuses its answer.
+ * Faster answers are never reused.
+ */
 const SLOW_MS = 1_000;
 /** How long a slow answer is reused: longer than the pause between two dials. */
 const REUSE_MS = 5_000;

@@ -43,7 +43,7 @@ test("a node comes back with what it had, and with nothing that was deleted, exp
   expect(await second.set("key 1", "new", { ifVersion: version })).toBe(true);
 });
 
-test("a folder that another node has is refused, and free when that one has stopped", async () => {
+test("startNode refuses a data folder while another node uses it, and accepts it once that node has stopped", async () => {
   const data = newFolder();
   const first = await start(data);
 

@@ -197,7 +197,7 @@ describe("MemberEvictionGuard", () => {
     expect(guardOf("a").decide(ring, 0).evict).toEqual(["x"]);
   });
 
-  test("MemberEvictionGuard does not count a stall of its own as waiting in line", () => {
+  test("MemberEvictionGuard.decide delays an eviction by the time for which its own node stalled", () => {
     const ring = [alive("b"), alive("c"), alive("d"), dead("e", "bcd")];
     const second = guardOf("c");
     second.decide(ring, 0);

@@ -46,7 +46,7 @@ test("CallQueue hands out urgent calls first, and then single and bulk calls in 
   expect(queue.takeAll().map(({ id }) => id)).toEqual([6, 4, 1, 5, 2, 3]);
 });
 
-test("CallQueue gives up all its calls at once, and they may wait elsewhere", () => {
+test("CallQueue.takeAll empties the queue, and returns calls that another queue can hold", () => {
   const [queue, other] = [new CallQueue(), new CallQueue()];
   const calls = [call(1), call(2), call(3, 1)];
   for (const each of calls) queue.add(each);
