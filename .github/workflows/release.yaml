@@ -1,4 +1,4 @@
-# Publishes the package and the image when a tag such as v0.3.0 is pushed. docs/contributing.md has the steps.
+# Publishes the package and the image when a tag such as v0.3.0 is pushed. ../RELEASING.md has the steps.
 name: Release
 
 on:

@@ -151,6 +151,7 @@ export interface SearchReport {
 export const SAMPLE_MS = 3_000;
 /** Samples kept per node: 15 minutes. Older ones are dropped. */
 export const SAMPLES_MAX = 300;
+/** Events kept per node. Older ones are dropped. */
 export const JOURNAL_MAX = 200;
 const LIST_MAX = 64;
 const TEXT_MAX = 512;

@@ -39,9 +39,11 @@ export function allPages(): readonly Page[] {
 export function nestedPages(): readonly Page[] {
   const reference = readdirSync(join(ROOT, "docs/api")).map((name) => `docs/api/${name}`);
   return [
+    ".github/RELEASING.md",
     "cluster/README.md",
     "cluster/deploy/README.md",
     "docs/examples/README.md",
+    "src/README.md",
     "test/guarantees.md",
     "docs/changelog/0.1-0.3.md",
     "docs/changelog/0.4-0.6.md",

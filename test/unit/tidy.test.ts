@@ -260,8 +260,8 @@ describe("The purity rule", () => {
   );
 });
 
-test("architecture.md lists the core's folders in the order of their imports", () => {
-  const page = readFileSync("docs/architecture.md", "utf8");
+test("src/README.md lists the core's folders in the order of their imports", () => {
+  const page = readFileSync("src/README.md", "utf8");
   const table = /lowest first(.*?)\n\n/s.exec(page)?.[1] ?? "";
   const listed = [...table.matchAll(/`(\w+)`/g)].map(([, folder]) => folder!);
   const folders = readdirSync("src/core").filter((name) => !name.endsWith(".ts"));
@@ -274,18 +274,17 @@ test("architecture.md lists the core's folders in the order of their imports", (
   ]);
 });
 
-test("architecture.md lists the client's folders in the order of their imports", () => {
+test("src/README.md lists the client's folders in the order of their imports", () => {
   const table =
-    /`src\/client`, lowest first(.*?)\n\n/s.exec(readFileSync("docs/architecture.md", "utf8"))?.[1] ?? "";
+    /`src\/client`, lowest first(.*?)\n\n/s.exec(readFileSync("src/README.md", "utf8"))?.[1] ?? "";
   const listed = [...table.matchAll(/^\| `([\w/-]+)` /gm)].map(([, folder]) => folder);
   const folders = ORDERED_TREES.client!.flat().map((part) => part.replace(/^features.*/, "features"));
 
   expect(listed).toEqual([...new Set(folders)].filter((folder) => folder !== ""));
 });
 
-test("architecture.md lists the Redis server's folders in the order of their imports", () => {
-  const table =
-    /`src\/redis`, lowest first(.*?)\n\n/s.exec(readFileSync("docs/architecture.md", "utf8"))?.[1] ?? "";
+test("src/README.md lists the Redis server's folders in the order of their imports", () => {
+  const table = /`src\/redis`, lowest first(.*?)\n\n/s.exec(readFileSync("src/README.md", "utf8"))?.[1] ?? "";
   const listed = [...table.matchAll(/`([\w-]+)`/g)].map(([, folder]) => folder!);
 
   expect(listed).toEqual(ORDERED_TREES.redis!.flat().filter((folder) => folder !== ""));

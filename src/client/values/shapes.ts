@@ -18,7 +18,7 @@ import { isWellFormed, needsExtension } from "./validate-value.ts";
 
 /** The most names in a shape. V8 keeps an object literal with more as a hash table. */
 export const SHAPE_NAMES_MAX = 127;
-/** Some hundred kinds of rows, in about 2.5 MB. Objects of further shapes are handled name by name. */
+/** Some hundred kinds of rows, in about 2.5 MB. Further shapes go name by name, in up to twice the time. */
 export const SHAPES_MAX = 8_192;
 /**
  * The most names in all compiled constructors, which then take about 1.5 MB. Shapes share their first names,

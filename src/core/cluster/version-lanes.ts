@@ -26,7 +26,7 @@ const CLIENT_WIDTHS = [
   { stride: STAMPS_PER_MS, from: 64, until: BLOCK_STAMPS },
 ] as const;
 
-/** What a node answers when it has granted all its lanes. */
+/** What a node answers when it has granted all its 1,100 lanes. The client then sends it its sets. */
 export const NO_LANE: VersionLane = { stride: 0, offset: 0 };
 /** What a client uses if the first replica's release grants no lanes. */
 export const SHARED_LANE: VersionLane = { stride: 1, offset: 0 };

@@ -9,6 +9,10 @@
 //
 // The rule depends only on the members, so nodes and clients agree on it. Source: Dynamo 4.3 and 6.2,
 // Cassandra's NetworkTopologyStrategy, and CASSANDRA-3810 for the danger of a small zone.
+//
+// Rejected: choosing further replicas by score. It would balance hundreds of nodes better, but switching
+// would move two thirds of all copies and exclude older releases. For the same reason, uneven zones are
+// grouped before they reach this function (`zone-groups.ts`).
 
 import { assert } from "../../base/assert.ts";
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";

@@ -24,8 +24,8 @@ import { isRecordKey } from "./entry.ts";
 
 /** Beyond this many rules, about 8 MB, the next scan retires the oldest. */
 export const RULES_MAX = 32_768;
-/** The share of {@link RULES_MAX} that stays when rules are retired. */
-const KEPT_SHARE = 3 / 4;
+/** The newest rules that stay when others are retired. The manual's limit is this one. */
+export const RULES_KEPT = (3 / 4) * RULES_MAX;
 
 /**
  * A numbered database is marked as in use by an invalidation rule with this version. The rule invalidates
@@ -196,7 +196,7 @@ export class InvalidationTable {
     const rules: Rule[] = [...tags, ...prefixes.filter(({ name }) => name !== "" && !isDatabasePrefix(name))];
     rules.sort((a, b) => a.version - b.version);
     let { version, seq } = this.#retired;
-    for (const rule of rules.slice(0, -RULES_MAX * KEPT_SHARE)) {
+    for (const rule of rules.slice(0, -RULES_KEPT)) {
       if (rule.scan > this.#scansBegun) continue;
       this.#remove(rule);
       this.#retiredTotal++;

@@ -1,5 +1,12 @@
 // The decisions of a host, the process that runs an application's node on one machine, as a pure state
-// machine. `host/node-host.ts` drives it, and docs/architecture.md has its diagram.
+// machine. `host/node-host.ts` drives it.
+//
+//   new --> running --> stopping --> stopped --> transferring --> ended
+//              ^                      | | ^           |             ^
+//              +---- restart ---------+ | +- failure -+             |
+//                                       +-- saved, or unused 10 s --+
+//
+//   a change: delay --> check options, take turn --> start successor --> wait until safe --> stop
 //
 // Invariants:
 // 1. The last copy of the entries is given up only to a successor that has loaded it, or when the application
@@ -7,6 +14,7 @@
 // 2. The node restarts in this process if it can. A successor gets a copy only if that fits.
 // 3. A member is replaced only after the starter has checked its options with the cluster and taken the
 //    cluster's turn, and when it is safe to stop. A host that is about to be killed cannot wait for that.
+//    The turn is the lock `ringhold:restart`.
 // 4. The last process is released only when the node is safe to kill, because a container ends with it.
 // 5. A node withholds locks if a surviving process has used a cluster whose locks the node does not know.
 

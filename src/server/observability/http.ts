@@ -31,6 +31,7 @@ const REQUEST_MS_MAX = 5_000;
 const IDLE_MS_MAX = 2_500;
 /** How often the HTTP server checks its connections for timeouts. */
 const CHECK_INTERVAL_MS = 500;
+/** A request with larger headers gets HTTP 431. */
 const HEADER_BYTES_MAX = 8 * 1024;
 
 export interface Verdict {

@@ -5,11 +5,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { CLIENT_TIMING } from "../../../src/client/core/contract/timeouts-and-limits.ts";
-import { RETRIES } from "../../../src/client/core/flow-control/retry-budget.ts";
-import { clientLanes } from "../../../src/core/cluster/version-lanes.ts";
 import { REPLICATION_DEFAULTS } from "../../../src/core/options.ts";
+import { RULES_KEPT } from "../../../src/core/store/invalidation-table.ts";
 import { ADMITTED_SHARES } from "../../../src/core/store/unevictable-budget.ts";
-import { CHANNEL_LIMITS } from "../../../src/server/links/peer-send-queue.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../../src/wire/limits.ts";
 import { ROOT } from "../../support/ensure-built.ts";
 import { allRows, readPage } from "../../support/pages.ts";
@@ -22,14 +20,16 @@ const links = resolveLinkLimits();
  */
 const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "key size": ["wire KEY_BYTES_MAX"],
-  "value size": ["server VALUE_BYTES_DEFAULT", "server VALUE_BYTES_MAX"],
+  "size of a value, collection or published message": [
+    "server VALUE_BYTES_DEFAULT",
+    "server VALUE_BYTES_MAX",
+  ],
   "nesting depth of a value": ["client VALUE_DEPTH_MAX"],
   "objects and arrays in a value": ["client VALUE_CONTAINERS_MAX"],
   "tags per value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
   "duration of a `getOrSet` load": ["core/coordinator LOAD_MS_MAX"],
   "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
   "members of a [hash, set or sorted set](sdk.md#collections)": ["core/collections COLLECTION_MEMBERS_MAX"],
-  "size of a hash, set or sorted set": ["server VALUE_BYTES_DEFAULT"],
   // This limit follows from the size of a hash slot's index, and has no constant.
   "keys with the same hash tag (`{tag}`)": [],
   "entries and their metadata": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
@@ -37,68 +37,35 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "pinned entries, locks and transactions together": Object.values(ADMITTED_SHARES).map(
     (share) => share * 100,
   ),
-  "log of evictions and dropped tombstones to report to other replicas": ["core/eviction PURGES_MAX"],
-  "possibly stale keys queued for repair": ["core/eviction SUSPECTS_MAX"],
-  tombstones: ["core/store tombstoneTtlMs"],
-  "dashboard history per node": ["dashboard SAMPLES_MAX", "dashboard SAMPLE_MS", "dashboard JOURNAL_MAX"],
-  "dashboard searches by prefix": ["server FOUND_KEYS_MAX", "server SEARCH_MS_MAX", "server SEARCHES_MAX"],
-  "hints for one unreachable node (hinted handoff)": [
-    REPLICATION_DEFAULTS.hintsPerTargetMax,
-    REPLICATION_DEFAULTS.hintBytesPerTargetMax,
-    REPLICATION_DEFAULTS.hintWindowMs,
-  ],
-  "invalidated tags, and prefixes of cleared views": ["core/store RULES_MAX"],
+  "remembered invalidations of tags and views": [RULES_KEPT],
   "clients queued for [locks](locks.md)": ["core WAITERS_MAX lock-queues.ts"],
   "keys being [loaded](loading.md) (stampede protection)": ["core/loading LOADS_MAX"],
-  "operations remembered to deduplicate retries": [REPLICATION_DEFAULTS.operationsMax],
   "different [watches and subscriptions](sdk.md#watching-keys) of one client on one node": [
     "core/feeds FEEDS_MAX",
   ],
   "unread items of one stream, in the client and on each node": [
     "core/feeds FEED_BYTES_MAX",
+    "core/feeds ALL_FEEDS_BYTES_MAX",
     "client/features/events BUFFERED_BYTES_MAX",
   ],
-  "unread items of all streams on a node": ["core/feeds ALL_FEEDS_BYTES_MAX"],
-  "size of a message from `publish`": [],
   "messages remembered to deduplicate retries of `publish`": ["core/feeds RECENT_MAX"],
   "snapshots per data folder": ["disk SNAPSHOTS_KEPT"],
   "calls in flight": [CLIENT_TIMING.pendingMax],
   "transfer of a written value between nodes": ["core requestMsMax", "core/shared PROMISE_MS"],
   "persistent connections to nodes": [CLIENT_TIMING.standingLinksMax],
-  "calls in flight per connection (adaptive window)": [
-    "client SIZE_MIN",
-    "client WINDOW_MAX",
-    "client BYTES_PER_COST",
-  ],
   // Shares of the call's timeout, which load-shedding.test.ts checks.
   "time in the client's queue": [],
-  "keys that `keys()` remembers to deduplicate results from several replicas": [
-    "core SEEN_MAX scan-cursor.ts",
-  ],
-  "unanswered bytes per connection": [CLIENT_TIMING.linkBytesMax],
-  "retry budget": [RETRIES.perSecond],
-  "connection attempt by a client or node": [
-    "io CONNECT_MS_MAX",
-    CLIENT_TIMING.dialMsMax,
-    CLIENT_TIMING.redialMsMin,
-    CLIENT_TIMING.redialMsMax,
-  ],
   "requests in flight": [REPLICATION_DEFAULTS.pendingMax, "server CONNECTION_PENDING_MAX"],
   "queueing delay of a request": ["core TARGET_MS", "core STANDING_MS"],
-  "message size": [links.frameBytesMax.client, "wire FRAME_ITEMS_MAX", "wire FRAME_DEPTH_MAX"],
   "WebSocket fragments per message": ["io maxFragments"],
-  "partially received client messages, across all connections": [links.unfinishedBytesMax],
-  "unread responses of one client": [links.outputBytesMax.client - VALUE_BYTES_MAX_DEFAULT],
-  "unread responses of all clients": [links.unreadBytesMax],
-  "time for which a client with pending requests may read nothing": [links.readerStallMs],
+  "unread responses of one client": [
+    links.outputBytesMax.client - VALUE_BYTES_MAX_DEFAULT,
+    links.readerStallMs,
+  ],
   // This limit is an option, whose default is checked in tables.test.ts.
   "connections per node, including Redis clients": [],
   "unauthenticated connections": ["server UNAUTHENTICATED_PER_ADDRESS_MAX", links.handshakesMax],
-  "time to authenticate": ["server UNAUTHENTICATED_MS_MAX", links.handshakeMs],
-  "input before authentication": ["wire HANDSHAKE_BYTES_MAX", "server HEADER_BYTES_MAX", "io HEADERS_MAX"],
-  "HTTP requests per connection": ["server REQUEST_MS_MAX", "server IDLE_MS_MAX"],
   "failed authentication attempts per address": ["server FAILURES_MAX", "server FAILURES_PER_SECOND"],
-  "addresses tracked for failed authentication": ["server ADDRESSES_MAX"],
   "users in a users file": [
     "server USERS_MAX",
     "io USER_KEYS_MAX",
@@ -106,21 +73,10 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     "base PREFIX_BYTES_MAX",
   ],
   "cluster secrets accepted at the same time": ["core FINGERPRINTS_MAX"],
-  "output that a peer has not read": [links.outputBytesMax.peer, links.outputBytesMax.gossip],
-  "messages queued while connecting to a peer": [
-    CHANNEL_LIMITS.messagesMax,
-    CHANNEL_LIMITS.bytesMax,
-    CHANNEL_LIMITS.ageMsMax,
-  ],
   "addresses in `--join` or in a client's URL": ["base SEEDS_MAX"],
   "members in the ring": ["core/ring RING_MEMBERS_MAX"],
-  "newly discovered members": ["core/membership NEW_MEMBERS_MAX", "core/membership NEW_MEMBERS_WINDOW_MS"],
-  "remembered names of nodes that left or were evicted": ["core/membership DEPARTED_MAX"],
-  "forged messages from a member, such as a version a year in the future": ["core/node OFFENCES_MAX"],
   "clock skew between a node and the cluster": [REPLICATION_DEFAULTS.clockSkewMsMax],
-  "clients of one node that may write straight to its keys' replicas": [[...clientLanes()].length],
   "size of a Redis key": ["io LONG_KEY_BYTES_MAX"],
-  databases: ["base DATABASE_COUNT"],
   "`redis.log`": [
     "redis LOGGED_MAX",
     "redis LOGGED_BYTES_MAX",
@@ -128,10 +84,6 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     "redis PERIOD_MS script-log.ts",
   ],
   "request size": ["redis ARGUMENTS_MAX"],
-  "requests in flight per connection": ["redis RUNNING_MAX"],
-  "keys in flight across all clients of a node": ["redis IN_FLIGHT_HIGH", "redis IN_FLIGHT_MAX"],
-  "requested values not yet delivered, per connection": ["redis BYTES_MAX", "redis COUNT_FIRST"],
-  "time to read a union or intersection of over 1 MiB": ["redis DRAIN_MS_MAX"],
   "unread replies of one client": [
     "redis OUTPUT_BYTES_HIGH",
     "redis CONNECTION_BYTES_MAX",
@@ -156,14 +108,12 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   ],
   "total size of a script's values": ["redis ENTRIES_BYTES_MAX"],
   "undeclared keys in a script": ["redis DISCOVERIES_MAX"],
-  "cached scripts per node": ["redis SOURCES_MAX", "redis SOURCES_BYTES_MAX"],
   "subscriptions per connection": ["redis SUBSCRIPTIONS_MAX"],
   "`CLIENT TRACKING` prefixes per connection": ["redis PREFIXES_MAX"],
   "size of a pattern, channel name or `CLIENT TRACKING` prefix": [
     "redis PATTERN_BYTES_MAX",
     "redis PATTERNS_BYTES_MAX",
   ],
-  "reads tracked per node for `CLIENT TRACKING`": ["redis READS_MAX"],
   "`LCS` input": ["redis CELLS_MAX"],
 };
 
@@ -232,6 +182,10 @@ describe("The tables of limits", () => {
       const value = typeof source === "number" ? source : numberIn(source);
       expect({ source, value, isSaid: isWritten(text, value) }).toEqual({ source, value, isSaid: true });
     }
+  });
+
+  test("leave the number of remembered operations to the guarantees, which give the code's figure", () => {
+    expect(isWritten(readPage("docs/guarantees.md").text, REPLICATION_DEFAULTS.operationsMax)).toBe(true);
   });
 
   test("are not matched by a figure that only contains the expected digits", () => {
