@@ -84,7 +84,7 @@ export const REGRESSIONS: Readonly<
   },
   "unknown outcome given up": {
     scenario: "contended-kill",
-    seed: 305,
+    seed: 841,
     fault: "a set of unknown outcome waited until its timeout for a later write to settle it",
   },
 };

@@ -23,10 +23,9 @@ import { updateOf } from "../messages/topology-updates.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { MajorityLossRecovery } from "../recovery/majority-loss-recovery.ts";
 import { isNeverShed } from "../requests/request-kinds.ts";
-import { RETRY_AFTER_MS } from "../shared/failover-timing.ts";
 import type { ClientHandle, Input, Now } from "../state-machine.ts";
 import type { ChangeLog } from "../store/change-log.ts";
-import { AdmissionControl } from "./admission-control.ts";
+import { AdmissionControl, TARGET_MS } from "./admission-control.ts";
 
 /** Background data copying is throttled for this long after the last client request. */
 const SERVING_MS = 50;
@@ -225,7 +224,7 @@ export class ClientDispatcher {
     }
     for (let start = 0; start < ids.length; start += REFUSED_IDS_MAX) {
       const some = ids.slice(start, start + REFUSED_IDS_MAX);
-      this.#parts.outbox.reply(client, { kind: "overloaded", ids: some, retryAfterMs: RETRY_AFTER_MS });
+      this.#parts.outbox.reply(client, { kind: "overloaded", ids: some, retryAfterMs: TARGET_MS });
     }
     return true;
   }
