@@ -273,7 +273,7 @@ class PageCacheHandler {
     const kept: StoredPage = { lastModified, value: page, cacheControl, tags, isReplacement };
     const cache = await this.#cache;
     // Only its own build reads a page, so it must not stay for good.
-    const ttlDefault = fetchCache || hasDefaultTtl(cache) ? undefined : PAGE_TTL_MS;
+    const ttlDefault = fetchCache || (await hasDefaultTtl(cache)) ? undefined : PAGE_TTL_MS;
     const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : ttlDefault;
     await Promise.all([
       cache.set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) }),

@@ -1,18 +1,29 @@
 // Lets an adapter see the default TTL of a cache or view, which the application may have wrapped in a proxy.
+// No single property passes through every proxy, so a cache has two. Both give 0 for no TTL.
 
-/**
- * Names a hidden data property of a cache, which is 0 for no TTL. Proxies pass that on unchanged. They wrap
- * methods, may call a getter on themselves, and often fail on a symbol.
- */
+/** Names a hidden data property, for proxies that fail on a symbol or would count a method as a call. */
 export const DEFAULT_TTL_MS = "ringhold.defaultTtlMs";
 
+/**
+ * Names a method, for proxies that take every property for one. It is all that 0.9.0 knows, whose adapter or
+ * cache an application can load beside this copy of the package.
+ */
+export const GET_DEFAULT_TTL_MS: unique symbol = Symbol.for("ringhold.defaultTtlMs");
+
 /** Whether entries are known to expire that are stored in `cache` without a `ttl`. */
-export function hasDefaultTtl(cache: object): boolean {
+export async function hasDefaultTtl(cache: object): Promise<boolean> {
+  const ttlMs =
+    (await numberFrom(() => Reflect.get(cache, DEFAULT_TTL_MS))) ??
+    (await numberFrom(() => (cache as { [GET_DEFAULT_TTL_MS]?: () => unknown })[GET_DEFAULT_TTL_MS]?.()));
+  return ttlMs !== undefined && ttlMs > 0;
+}
+
+async function numberFrom(read: () => unknown): Promise<number | undefined> {
   try {
-    const ttlMs: unknown = Reflect.get(cache, DEFAULT_TTL_MS);
-    return typeof ttlMs === "number" && ttlMs > 0;
+    const value = await read();
+    return typeof value === "number" ? value : undefined;
   } catch {
     // A proxy may refuse all but the public names.
-    return false;
+    return undefined;
   }
 }

@@ -5,7 +5,7 @@
 // accepts a mock that declares another type there. Overloads must have equal type parameters, or a mock's
 // parameters get no types. The programs in `test/system/parallel/package/types` show what has to compile.
 
-import { DEFAULT_TTL_MS } from "../base/default-ttl.ts";
+import { DEFAULT_TTL_MS, GET_DEFAULT_TTL_MS } from "../base/default-ttl.ts";
 import { slotOfKey } from "../base/hashing/hash.ts";
 import { LOCK_PREFIX } from "../base/keys/lock-format.ts";
 import { TRACED_CALLS } from "../base/traced-calls.ts";
@@ -106,6 +106,11 @@ export class Cache<V = unknown> {
     traceCalls(Cache.prototype, { methods: TRACED_CALLS }, (cache, key) =>
       typeof key === "string" ? cache.#context.prefix + key : undefined,
     );
+    Object.defineProperty(Cache.prototype, GET_DEFAULT_TTL_MS, {
+      value(this: Cache): number {
+        return this.#context.keep.ttlMs;
+      },
+    });
   }
 
   readonly #driver: ClientDriver;

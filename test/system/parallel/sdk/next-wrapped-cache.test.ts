@@ -13,6 +13,9 @@ const WRAPPERS: Record<string, Get> = {
     typeof cache[name] === "function"
       ? async (...args: unknown[]) => await cache[name]!(...args)
       : cache[name],
+  "binds every property": (cache, name) => cache[name]?.bind(cache),
+  "awaits a call of every property": (cache, name) =>
+    name === "then" ? undefined : async (...args: unknown[]) => await cache[name]!(...args),
   "passes itself as the receiver": (cache, name, proxy) => bound(cache, Reflect.get(cache, name, proxy)),
 };
 
