@@ -94,7 +94,7 @@ test("A worker of 0.3.0 uses a local cache that this release has started", async
   expect(await app.start(["old.js"]).run(COUNT)).toBe(200);
 });
 
-const RELOADS = (["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"] as const).flatMap((release) =>
+const RELOADS = (["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"] as const).flatMap((release) =>
   [0, 1, 3].map((machines) => ({ release, machines })),
 );
 

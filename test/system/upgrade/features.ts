@@ -29,6 +29,7 @@ const NEWER_THAN: Record<Release, readonly string[]> = {
   "0.6.0": [],
   "0.7.0": [],
   "0.8.0": [],
+  "0.9.0": [],
 };
 
 /** Expects the calls that `release` lacks to fail. `missing` matches the outdated node in each error. */

@@ -17,6 +17,7 @@ export const RELEASES = {
   "0.6.0": "dd6f1e411f10fd74073ab95c2fb7af7da81f1833",
   "0.7.0": "7cc8f319ed59147e7ec1f92ad44ab1432e00bb67",
   "0.8.0": "57ea5df6ce3cca4d3782964183d1f9504bd3ae76",
+  "0.9.0": "b4c7d314a8e4e8bf835d27d6226b95f91e957a5a",
 } as const;
 
 export type Release = keyof typeof RELEASES;

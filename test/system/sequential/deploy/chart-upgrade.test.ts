@@ -11,8 +11,8 @@ import { ControlPlane, type Helm } from "./control-plane.ts";
 const PROGRAMS = ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm", "helm3"];
 const HAS_PROGRAMS = (await Promise.all(PROGRAMS.map((name) => hasProgram(name, ["--help"])))).every(Boolean);
 const CHART = "cluster/deploy/chart";
-/** The commits of the last chart that lists an overridden variable twice, and the first that does not. */
-const RELEASES = { "0.7.0": "7cc8f319", "0.8.0": "57ea5df6" };
+/** The commits of the last chart that lists an overridden variable twice, and of the later ones. */
+const RELEASES = { "0.7.0": "7cc8f319", "0.8.0": "57ea5df6", "0.9.0": "b4c7d314" };
 const OVERRIDES = {
   RINGHOLD_JOIN: "seeds:7400",
   RINGHOLD_DATA: "/data/own",
@@ -60,6 +60,8 @@ describe.runIf(HAS_PROGRAMS)("helm upgrade", () => {
     ["0.8.0", "helm3", "helm3"],
     ["0.8.0", "helm3", "helm"],
     ["0.8.0", "helm", "helm"],
+    ["0.9.0", "helm3", "helm3"],
+    ["0.9.0", "helm", "helm"],
   ] as const)("keeps the overrides of chart %s, from %s to %s", async ([release, installer, helm]) => {
     const name = await install(installer, release);
 
