@@ -1,5 +1,6 @@
 // Tests read-through loading and invalidation by tag, on real nodes in this process.
 
+import { tracingChannel } from "node:diagnostics_channel";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Cache } from "../../../../src/client/cache.ts";
 import { resolveClientOptions } from "../../../../src/client/calls/options.ts";
@@ -58,6 +59,23 @@ describe("getOrSet", () => {
 
     await expect.poll(() => one.stats().notKept).toBe(notKept + 1);
     expect(await other.get(`cancelled-by-${how}`, { read: "quorum" })).toBeUndefined();
+  });
+
+  test("returns a result that is too large, and reports it as a failed store", async () => {
+    const failures: unknown[] = [];
+    const onError = (event: unknown) => void failures.push(event);
+    const { error } = tracingChannel("ringhold:call");
+    error.subscribe(onError);
+    onTestFinished(() => void error.unsubscribe(onError));
+    const { notKept } = one.stats();
+
+    const result = await one.getOrSet("too large", () => "x".repeat(2 ** 24), "1m");
+
+    expect(result).toHaveLength(2 ** 24);
+    expect(one.stats().notKept).toBe(notKept + 1);
+    expect(failures).toMatchObject([
+      { operation: "store", key: "too large", error: { code: "ERR_TOO_LARGE" } },
+    ]);
   });
 
   test("loads a value once for the callers of two clients, and all get it", async () => {

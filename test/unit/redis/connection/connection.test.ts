@@ -5,9 +5,9 @@ import { RoundRobinScheduler } from "../../../../src/io/flow-control/round-robin
 import { Connection, type ConnectionPorts } from "../../../../src/redis/connection/connection.ts";
 import { StallCheck } from "../../../../src/redis/failover/stall-check.ts";
 
-test("Connection leaves in the socket what comes while the node has enough to do, and goes on reading later", async () => {
+function setUp(over: object = {}) {
   const socket = new Duplex({ read: () => {}, write: (_chunk, _encoding, done) => done() });
-  const keyspace = { isFull: true, view: { ring: {} } };
+  const keyspace = { isFull: false, view: { ring: {} } };
   const held: Connection[] = [];
   const ports = {
     services: { isSecured: false, wallMs: () => 0, keyspace, counters: {} },
@@ -21,8 +21,14 @@ test("Connection leaves in the socket what comes while the node has enough to do
     wake: () => {},
     hold: (connection: Connection) => held.push(connection),
     onClose: () => {},
+    ...over,
   } as unknown as ConnectionPorts;
-  const connection = new Connection(1, socket as Socket, ports);
+  return { socket, keyspace, held, connection: new Connection(1, socket as Socket, ports) };
+}
+
+test("Connection leaves in the socket what comes while the node has enough to do, and goes on reading later", async () => {
+  const { socket, keyspace, held, connection } = setUp();
+  keyspace.isFull = true;
 
   socket.push("*2\r\n$3\r\nSET\r\n$200000\r\n");
   socket.push("x".repeat(100_000));
@@ -32,4 +38,18 @@ test("Connection leaves in the socket what comes while the node has enough to do
   keyspace.isFull = false;
   connection.resume();
   expect(socket.isPaused()).toBe(false);
+});
+
+test("Connection yields to the event loop within a pipeline that outlasts its share of time", async () => {
+  let commands = 0;
+  const { socket } = setUp({
+    turns: new RoundRobinScheduler({ nowMs: () => commands / 100 }),
+    commandOf: () => void commands++,
+  });
+
+  socket.emit("data", Buffer.from("UNKNOWN\r\n".repeat(1_000)));
+
+  expect(commands).toBeGreaterThan(0);
+  expect(commands).toBeLessThan(200);
+  await vi.waitFor(() => expect(commands).toBe(1_000));
 });

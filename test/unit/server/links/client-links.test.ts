@@ -64,6 +64,15 @@ function setUp() {
 }
 
 describe("ClientLinks", () => {
+  test("describes a client by its address for the log, until it disconnects", () => {
+    const { clients, open } = setUp();
+    const link = open();
+
+    expect(clients.describe(1)).toEqual({ client: link.remoteAddress });
+    link.close();
+    expect(clients.describe(1)).toEqual({});
+  });
+
   test("passes a client's connection, requests and disconnection to the core", () => {
     const { inputs, open } = setUp();
 

@@ -1,0 +1,88 @@
+// A client that starts many calls at once: what goes first, what succeeds, and what the errors say.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { connect, type EmbeddedNode } from "../../../../src/index.ts";
+import { closeDialled, dial, start, stopNodes } from "../../../support/redis-nodes.ts";
+
+const PATIENT = { timeout: 60_000 };
+
+let node: EmbeddedNode;
+
+beforeAll(async () => {
+  node = await start();
+});
+afterAll(async () => {
+  closeDialled();
+  await stopNodes();
+});
+
+const times = <T>(count: number, make: (index: number) => T): T[] =>
+  Array.from({ length: count }, (_, index) => make(index));
+
+test("lock.release ends before most of the 20,000 sets that its client started earlier", async () => {
+  await using cache = await connect(node.url, PATIENT);
+  const lock = await cache.lock("job");
+  let ended = 0;
+
+  const sets = times(20_000, (index) => cache.set(`flood:${index}`, index).then(() => ended++));
+  await lock.release();
+
+  expect(ended).toBeLessThan(10_000);
+  await Promise.all(sets);
+});
+
+test("get ends before most of a setMany of 20,000 entries that its client started earlier", async () => {
+  await using cache = await connect(node.url, PATIENT);
+
+  const bulk = cache.setMany(times(20_000, (index) => [`bulk:${index}`, index]));
+  const last = await cache.get("bulk:19999");
+
+  expect(last).toBeUndefined();
+  await bulk;
+});
+
+test("getOrSet stores all of 5,000 rows that it loads at once, and a new client then loads none", async () => {
+  let loads = 0;
+  const burst = async () => {
+    await using cache = await connect(node.url);
+    const load = (index: number) => () => {
+      loads++;
+      return index;
+    };
+    return await Promise.all(times(5_000, (index) => cache.getOrSet(`row:${index}`, load(index), "1m")));
+  };
+
+  const [first, second] = [await burst(), await burst()];
+
+  expect(loads).toBe(5_000);
+  expect(second).toEqual(first);
+});
+
+test("set names setMany and timeout in its error when it waited too long behind 50,000 others", async () => {
+  await using cache = await connect(node.url, { timeout: 50, connectTimeout: 20_000 });
+
+  const results = await Promise.allSettled(times(50_000, (index) => cache.set(`late:${index}`, index)));
+
+  expect(results.at(-1)).toMatchObject({
+    reason: { code: "ERR_OVERLOADED", applied: "no", message: expect.stringMatching(/setMany.*timeout/) },
+  });
+  expect(cache.stats().refusals).toBeGreaterThan(0);
+});
+
+test("ringhold_queue_delay_seconds counts the requests at both ports", async () => {
+  const count = async () => {
+    const page = await (await fetch(`http://${new URL(node.url).host}/metrics`)).text();
+    return Number(/^ringhold_queue_delay_seconds_count\S* (\d+)$/m.exec(page)?.[1]);
+  };
+  await using cache = await connect(node.url, PATIENT);
+  const redis = await dial(node);
+  const before = await count();
+
+  await Promise.all(times(100, (index) => cache.get(`counted:${index}`)));
+  const afterSdk = await count();
+  redis.write("GET counted\r\n".repeat(100));
+  for (let reply = 0; reply < 100; reply++) await redis.reply();
+
+  expect(afterSdk - before).toBeGreaterThanOrEqual(100);
+  expect((await count()) - afterSdk).toBeGreaterThanOrEqual(100);
+});
