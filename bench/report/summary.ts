@@ -8,6 +8,7 @@ export const SUMMARY_HEAD = ["three nodes, relative to Valkey", "SDK", "Redis po
 export const SUMMARY_LABELS = {
   kill: "failed calls when a node is killed",
   join: "copies a second when a fourth node joins",
+  job: "p50 / p99 beside a batch job of sets, ms",
   get: "`get` calls a second",
   set: "`set` calls a second",
   increment: "`increment` calls a second",

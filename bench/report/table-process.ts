@@ -21,6 +21,7 @@ const MODULES: Record<TableName, () => Promise<{ measure(method: Method): Table 
   calls: () => import("./tables/calls.ts"),
   express: () => import("./tables/express.ts"),
   cold: () => import("./tables/cold.ts"),
+  job: () => import("./tables/job.ts"),
   overload: () => import("./tables/overload.ts"),
   memory: () => import("./tables/memory.ts"),
   hits: () => import("./tables/hits.ts"),

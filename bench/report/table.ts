@@ -10,6 +10,7 @@ export const TABLE_NAMES = [
   "calls",
   "express",
   "cold",
+  "job",
   "overload",
   "memory",
   "hits",

@@ -11,6 +11,7 @@ import type { Callers, Phase } from "../../../bench/report/overload/callers.ts";
 import { offerTwiceCapacity } from "../../../bench/report/overload/goodput.ts";
 import { SUMMARY_LABELS } from "../../../bench/report/summary.ts";
 import { TABLE_NAMES } from "../../../bench/report/table.ts";
+import { jobTable } from "../../../bench/report/tables/job.ts";
 import { joinTable } from "../../../bench/report/tables/join.ts";
 import { killTable } from "../../../bench/report/tables/kill.ts";
 import { warmUp } from "../../../bench/report/warm-up.ts";
@@ -129,6 +130,23 @@ test("joinTable compares copies a second and gives each side's p99, although one
 
   expect(rows.map((row) => row[1])).toEqual(["250", "500"]);
   expect(summary).toEqual([[SUMMARY_LABELS.join, "0.50×; p99 24 ms against 48", "", ""]]);
+});
+
+test("jobTable gives the medians beside the job of sets to the README, and names failed batches", () => {
+  const run = (p50Ms: number, failedBatches = 0) => ({
+    ...{ p50Ms, p99Ms: 10 * p50Ms, failed: 0, calls: 5 },
+    ...{ keysPerSecond: 100, failedBatches },
+  });
+
+  const { rows, summary } = jobTable(
+    new Map([
+      ["documents", { ...noRuns(), Ringhold: [run(9, 2)], Valkey: [run(8)] }],
+      ["sets", { ...noRuns(), Ringhold: [run(2), run(7), run(3)], Valkey: [run(1)] }],
+    ]),
+  );
+
+  expect(rows[0]).toEqual(["documents", "Ringhold", "0 of 5", "9.0", "90", "100; 2 batches failed"]);
+  expect(summary).toEqual([[SUMMARY_LABELS.job, "3.0 / 30 against 1.0 / 10", "", ""]]);
 });
 
 describe("offerTwiceCapacity", () => {

@@ -1,0 +1,79 @@
+// What an application's calls take while another process runs a batch job on the same cache.
+
+import {
+  type ApplicationReport,
+  type Job,
+  type JobReport,
+  startApplication,
+  startWorker,
+} from "../batch-job/callers.ts";
+import { failedOf, formatFigure, medianOf, spread, totalOf } from "../figures.ts";
+import { alternate, MAIN_SIDES, type MainSide, type Method, type Runs, type Side } from "../method.ts";
+import { keepTo } from "../overload/cores.ts";
+import { startServers } from "../servers.ts";
+import { type PairedRuns, summaryRow } from "../summary.ts";
+import type { Table } from "../table.ts";
+
+const JOBS: readonly Job[] = ["sets", "documents", "increments"];
+const RUN_MS = 5_000;
+
+type Result = ApplicationReport & JobReport;
+
+export async function measure({ rounds, scale }: Method): Promise<Table> {
+  const areApart = keepTo("first");
+  const sides = { Ringhold: await start("Ringhold", areApart), Valkey: await start("Valkey", areApart) };
+  const runs = new Map<Job, Record<Side, Runs<Result>>>();
+  for (const job of JOBS) {
+    const run = (side: MainSide): Promise<Result> => sides[side].run(job, scale * RUN_MS);
+    await alternate(MAIN_SIDES, { title: `${job}, warm-up`, rounds: 1 }, run);
+    runs.set(job, await alternate(MAIN_SIDES, { title: job, rounds }, run));
+  }
+  for (const side of MAIN_SIDES) await sides[side].stop();
+  return jobTable(runs);
+}
+
+/** Returns the table of these runs. The README gets the job of sets. */
+export function jobTable(runs: ReadonlyMap<Job, Readonly<Record<Side, Runs<Result>>>>): Table {
+  const sets = runs.get("sets")!;
+  return {
+    head: ["job", "cache", "failed", "p50, ms", "p99, ms", "the job's keys a second"],
+    rows: [...runs].flatMap(([job, bySide]) => MAIN_SIDES.map((side) => [job, side, ...cells(bySide[side])])),
+    summary: [summaryRow("job", (side) => ({ own: sets[side], peer: sets.Valkey }), summarize)],
+  };
+}
+
+function cells(runs: Runs<Result>): string[] {
+  const failedBatches = totalOf(runs, (run) => run.failedBatches);
+  return [
+    failedOf(runs),
+    spread(runs, (run) => run.p50Ms),
+    spread(runs, (run) => run.p99Ms),
+    spread(runs, (run) => run.keysPerSecond) + (failedBatches > 0 ? `; ${failedBatches} batches failed` : ""),
+  ];
+}
+
+function summarize({ own, peer }: PairedRuns<Result>): string {
+  const both = (runs: Runs<Result>): string =>
+    (["p50Ms", "p99Ms"] as const).map((name) => formatFigure(medianOf(runs, (run) => run[name]))).join(" / ");
+  return `${both(own)} against ${both(peer)}`;
+}
+
+interface Subject {
+  run(job: Job, ms: number): Promise<Result>;
+  stop(): Promise<void>;
+}
+
+async function start(side: MainSide, areApart: boolean): Promise<Subject> {
+  const servers = await startServers(side);
+  const task = { url: `${side === "Valkey" ? "redis" : "ringhold"}://${servers.addresses.join()}`, areApart };
+  const [application, worker] = [await startApplication(task), await startWorker(task)];
+  return {
+    async run(job, ms) {
+      const [calls, keys] = await Promise.all([application.ask({ ms }), worker.ask({ job, ms })]);
+      return { ...calls, ...keys };
+    },
+    async stop() {
+      for (const each of [application, worker, servers]) await each.stop();
+    },
+  };
+}
