@@ -317,7 +317,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
     if (this.#share.isWaiting) this.#readOrPause(!this.#ports.stalls.isReadingAhead);
   }
 
-  #serve(isTurn: boolean): void {
+  /** @param isLast Whether the connection gets no further turn, so that its time is not limited. */
+  #serve(isTurn: boolean, isLast = false): void {
     const { stalls, services } = this.#ports;
     if (isTurn) this.wake();
     if (stalls.isRunning() && (!stalls.isStarting || this.#early !== undefined)) {
@@ -330,7 +331,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     for (let steps = 1; hasTime && !this.#isClosed; steps++) {
       const hasProgressed = this.#order.hasReady ? this.#maybeStartReady() : this.#maybeAdmitNext();
       if (!hasProgressed) break;
-      hasTime = steps % STEPS_PER_CHECK !== 0 || this.#share.hasTime();
+      hasTime = isLast || steps % STEPS_PER_CHECK !== 0 || this.#share.hasTime();
     }
     const count = services.counters.commandsTotal - commandsBefore;
     if (count > 0) this.#ports.onRead(count, this.#share.waitedMs);
@@ -499,6 +500,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 
   #closed(): void {
+    // A client that closes without reading resets the connection. Its last writes may be waiting for a turn.
+    if (this.#share.isWaiting && this.#socket.errored !== null) this.#serve(false, true);
     this.#isClosed = true;
     this.#forget();
   }

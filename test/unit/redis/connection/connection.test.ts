@@ -4,13 +4,14 @@ import { expect, test, vi } from "vitest";
 import { RoundRobinScheduler } from "../../../../src/io/flow-control/round-robin-scheduler.ts";
 import { Connection, type ConnectionPorts } from "../../../../src/redis/connection/connection.ts";
 import { StallCheck } from "../../../../src/redis/failover/stall-check.ts";
+import { deferred } from "../../../../src/server/async-helpers.ts";
 
 function setUp(over: object = {}) {
   const socket = new Duplex({ read: () => {}, write: (_chunk, _encoding, done) => done() });
   const keyspace = { isFull: false, view: { ring: {} } };
   const held: Connection[] = [];
   const ports = {
-    services: { isSecured: false, wallMs: () => 0, keyspace, counters: {} },
+    services: { isSecured: false, wallMs: () => 0, keyspace, counters: {}, pubSub: { forget: () => {} } },
     limits: { argumentsMax: 10, argumentBytesMax: 1024 * 1024, requestBytesMax: 1024 * 1024 },
     stalls: new StallCheck({ detectStall: () => {}, connections: () => [], nowMs: () => 0 }),
     nowMs: () => 0,
@@ -52,4 +53,23 @@ test("Connection yields to the event loop within a pipeline that outlasts its sh
   expect(commands).toBeGreaterThan(0);
   expect(commands).toBeLessThan(200);
   await vi.waitFor(() => expect(commands).toBe(1_000));
+});
+
+test.each([
+  ["runs the commands that wait for its turn when the client resets it", new Error("ECONNRESET"), true],
+  ["drops the commands that wait for its turn when the node destroys it", undefined, false],
+])("Connection %s", async (_title, error, areAllRun) => {
+  let commands = 0;
+  const closed = deferred<void>();
+  const { socket } = setUp({
+    turns: new RoundRobinScheduler({ nowMs: () => commands / 100 }),
+    commandOf: () => void commands++,
+    onClose: () => closed.resolve(),
+  });
+  socket.emit("data", Buffer.from("UNKNOWN\r\n".repeat(1_000)));
+
+  socket.destroy(error);
+  await closed.promise;
+
+  expect(commands === 1_000).toBe(areAllRun);
 });
