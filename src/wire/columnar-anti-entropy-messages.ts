@@ -1,6 +1,7 @@
-// Columnar encoding (`columnar-messages.ts`) of the messages `pull` and `pulled`, with which replicas compare
-// and copy hash slots. For a field that is a list, one column holds the items of all messages, and another
-// holds the list lengths. Comparing an unchanged slot takes about 11 bytes in the request and 4 in the reply.
+// Columnar encoding (`columnar-messages.ts`) of the messages `pull`, `pulledSlots` and `pulled`, with which
+// replicas compare and copy hash slots. For a field that is a list, one column holds the items of all
+// messages, and another holds the list lengths. Comparing an unchanged slot takes about 11 bytes in the
+// request and 4 in the reply.
 //
 // Limits: the lists of consecutive messages hold at most FRAME_ITEMS_MAX values in total. Each single list
 // has the limit that `schema.ts` sets.
@@ -8,11 +9,12 @@
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { filledArray } from "../base/structures/filled-array.ts";
 import { PULL_ENTRIES_MAX, SLOTS_MAX } from "../core/messages/limits.ts";
-import type { Pull, PullReply, SlotDigest } from "../core/messages/replicas.ts";
+import type { Pull, PulledSlots, PullReply, SlotDigest } from "../core/messages/replicas.ts";
 import type { Entry } from "../core/messages/values.ts";
 import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./column-packing.ts";
 import {
   BOOL,
+  BYTES,
   COUNT,
   type Columns,
   choice,
@@ -30,9 +32,10 @@ import {
 } from "./columnar-fields.ts";
 import { check } from "./field-codecs.ts";
 import { FRAME_ITEMS_MAX, KEY_BYTES_MAX } from "./limits.ts";
-import { ringStatus } from "./message-part-codecs.ts";
+import { records, ringStatus, slotOutcome } from "./message-part-codecs.ts";
 
 const STATUS = choice(ringStatus);
+const OUTCOME = choice(slotOutcome);
 const SLOT = range(0, SLOT_COUNT - 1, "a slot");
 const KEY_PART = range(0, KEY_BYTES_MAX, `text of at most ${KEY_BYTES_MAX} bytes`);
 
@@ -169,6 +172,49 @@ export const pulled: Columns<PullReply> = {
       entryAt = entryEnd;
     }
     return messages;
+  },
+};
+
+export const pulledSlots: Columns<PulledSlots> = {
+  takes: ({ unmatched }) => unmatched.length === 0,
+  write(run, out) {
+    writeIds(run, out);
+    write(run, out, ({ status }) => STATUS.numbers[status]);
+    write(run, out, ({ isBusy }) => Number(isBusy));
+    out.texts(run.map(({ after }) => after));
+    write(run, out, ({ outcomes }) => outcomes.length);
+    const outcomesOf = ({ outcomes }: PulledSlots) => outcomes;
+    writeLists(run, out, outcomesOf, (outcome) => OUTCOME.numbers[outcome]);
+    writeLists(run, out, ({ floors }) => floors, Number);
+    writeLists(run, out, ({ cleared }) => cleared, Number);
+    out.bytes(run.map((message) => message.records));
+  },
+  read(bytes, count) {
+    const ids = readIntegers(bytes, count, UINT32);
+    const statuses = readIntegers(bytes, count, STATUS.range);
+    const busies = readIntegers(bytes, count, BOOL);
+    const afters = readAfters(bytes, count);
+    const { lengths, total } = readLengths(bytes, count, SLOTS_MAX);
+    const outcomes = readList(bytes, total, OUTCOME.range);
+    const floors = readList(bytes, total, COUNT);
+    const cleared = readList(bytes, total, COUNT);
+    let end = 0;
+    return bytes.bytes(count, scratchPool.take(count), BYTES).map((packed, index) => {
+      const at = end;
+      end += small(lengths[index]!);
+      return {
+        kind: "pulledSlots",
+        id: ids[index]! >>> 0,
+        status: STATUS.values[statuses[index]!]!,
+        outcomes: numbersOf(outcomes, at, end).map((number) => OUTCOME.values[number]!),
+        floors: numbersOf(floors, at, end),
+        cleared: numbersOf(cleared, at, end),
+        records: records.parse(packed),
+        unmatched: new Uint8Array(0),
+        after: afters[index]!,
+        isBusy: busies[index] === 1,
+      };
+    });
   },
 };
 

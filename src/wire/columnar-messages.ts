@@ -22,7 +22,7 @@ import type { GetReply, WriteReply } from "../core/messages/replies.ts";
 import type { GetRequest, WriteRequest } from "../core/messages/requests.ts";
 import type { Entry, Outcome, ValueFormat } from "../core/messages/values.ts";
 import type { PackedReader, PackedWriter } from "./column-packing.ts";
-import { pull, pulled } from "./columnar-anti-entropy-messages.ts";
+import { pull, pulled, pulledSlots } from "./columnar-anti-entropy-messages.ts";
 import {
   BOOL,
   BYTES,
@@ -439,6 +439,7 @@ const COLUMNS: Readonly<Record<string, Columns<Message>>> = {
   decide,
   pull,
   pulled,
+  pulledSlots,
 };
 
 /** The columnar codec for a message kind; `undefined` if that kind is always encoded one by one. */

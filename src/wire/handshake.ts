@@ -51,6 +51,7 @@ import {
   LOCK_QUEUES,
   MERGE,
   OWNER_HANDOVER,
+  PACKED_COPIES,
   PATCHES,
   PROXY,
   PURGES,
@@ -129,7 +130,7 @@ const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /** The list in a hello is full, so these capabilities follow in a field that releases up to 0.8.0 ignore. */
-const APPENDED: readonly string[] = [FINGERPRINTS, VERSION_LANES, KEEP_PLACE];
+const APPENDED: readonly string[] = [FINGERPRINTS, VERSION_LANES, KEEP_PLACE, PACKED_COPIES];
 
 /**
  * The optional features (capabilities) that this release supports. A connection uses those that both ends
@@ -181,6 +182,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [VERSION_QUERIES]: ["versionQuery", "versionReply"],
   [TAG_CHECKSUMS]: ["invalidateRules"],
   [SNAPSHOTS]: ["pullLoaded", "pullNewer"],
+  [PACKED_COPIES]: ["pulledSlots"],
   [EXACT]: ["promise", "promised", "decide"],
   [TRANSACTIONS]: ["settle"],
   [FOLLOW]: ["followed"],

@@ -3,7 +3,12 @@
 
 import type { ErrorCode } from "../base/errors.ts";
 import type { AbsenceCause } from "../core/messages/eviction-notices.ts";
-import { DECIDED_OPERATIONS_MAX, MEMBERS_MAX, STORED_VERSIONS_MAX } from "../core/messages/limits.ts";
+import {
+  DECIDED_OPERATIONS_MAX,
+  MEMBERS_MAX,
+  PULLED_RECORDS_MAX,
+  STORED_VERSIONS_MAX,
+} from "../core/messages/limits.ts";
 import type {
   DepartedBoot,
   Liveness,
@@ -23,6 +28,7 @@ import type {
   Replicate,
   ReplicateStatus,
   SlotDigest,
+  SlotOutcome,
   WriteHistory,
 } from "../core/messages/replicas.ts";
 import type { TopologyMember } from "../core/messages/replies.ts";
@@ -39,6 +45,8 @@ import type {
   WriteMode,
 } from "../core/messages/values.ts";
 import { plainEntry } from "../core/store/entry.ts";
+import type { PackedEntry } from "../core/store/packed-entry.ts";
+import { RecordReader } from "../core/store/packed-records.ts";
 import {
   address,
   bool,
@@ -63,7 +71,7 @@ import {
   struct,
   uint32,
 } from "./field-codecs.ts";
-import { TRANSACTION_KEYS_MAX } from "./limits.ts";
+import { KEY_BYTES_MAX, TRANSACTION_KEYS_MAX } from "./limits.ts";
 
 /** The codec of a value's format. The format is already a small integer, so it is sent unchanged. */
 export const format = integer(0, 3) as Field<ValueFormat>;
@@ -148,6 +156,35 @@ const entryFields = struct<Entry>({
 });
 
 export const entry: Field<Entry> = { ...entryFields, parse: (raw) => plainEntry(entryFields.parse(raw)) };
+
+export const slotOutcome: Constant<SlotOutcome> = oneOf({
+  sent: 0,
+  same: 1,
+  unlisted: 2,
+  filling: 3,
+  absent: 4,
+});
+
+/** Packed entries (`core/store/packed-records.ts`), whose fields have the ranges of {@link entry}. */
+export const records: Field<Uint8Array> = {
+  ...bytes,
+  parse(raw) {
+    const all = bytes.parse(raw);
+    const reader = new RecordReader(all);
+    for (let left = PULLED_RECORDS_MAX; left > 0 && reader.next(); left--)
+      check(hasValidFields(reader.packed) && reader.hasValidKey, "valid records");
+    check(reader.isAtEnd, "whole records, within their limit");
+    return all;
+  },
+};
+
+function hasValidFields({ version, expiresAt, opClient, opSeq, keyBytes }: PackedEntry): boolean {
+  const areIntegers =
+    Number.isSafeInteger(version) && Number.isSafeInteger(opClient) && Number.isSafeInteger(opSeq);
+  const isExpiry = expiresAt >= 0 && expiresAt <= Number.MAX_SAFE_INTEGER;
+  const isKey = keyBytes > 0 && keyBytes <= KEY_BYTES_MAX;
+  return areIntegers && version > 0 && opClient >= 0 && opSeq >= 0 && isExpiry && isKey;
+}
 
 const changeSet = struct<Omit<Extract<Change, { type: "set" }>, "type" | "wantsVersion">>({
   value: bytes,

@@ -64,7 +64,7 @@ export const REGRESSIONS: Readonly<
   },
   "handover waits for a link": {
     scenario: "async-order",
-    seed: 9400105,
+    seed: 39,
     fault: "a replica passed over a new first replica to which it had no link yet, and an increment was lost",
   },
   "isolation ends without a ring": {
@@ -84,7 +84,7 @@ export const REGRESSIONS: Readonly<
   },
   "unknown outcome given up": {
     scenario: "contended-kill",
-    seed: 841,
+    seed: 1497,
     fault: "a set of unknown outcome waited until its timeout for a later write to settle it",
   },
 };

@@ -107,6 +107,17 @@ export function slotOfBytes(key: Uint8Array): Slot {
   return (crc & (SLOT_COUNT - 1)) as Slot;
 }
 
+/** {@link slotOfKey} for `length` bytes from `at` on; `undefined` unless they are ASCII without a `{`. */
+export function slotOfPacked(view: DataView, at: number, length: number): Slot | undefined {
+  let crc = 0;
+  for (let index = at; index < at + length; index++) {
+    const byte = view.getUint8(index);
+    if (byte === 0x7b || byte >= 0x80) return undefined;
+    crc = crc16Byte(crc, byte);
+  }
+  return (crc & (SLOT_COUNT - 1)) as Slot;
+}
+
 /** Scrambles a 32-bit integer with the MurmurHash3 finaliser: each input bit affects all output bits. */
 export function mix32(value: number): number {
   let mixed = value;

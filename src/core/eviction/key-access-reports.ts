@@ -8,7 +8,7 @@
 //    The peers clear their flags, so they report the next read. The entry stays for one more pass through the
 //    eviction queue, which leaves time for that report.
 // 3. After a link was down, reports may have been lost, so all flags are cleared.
-// 4. A replica that copies a slot is told the use counts of its entries.
+// 4. A replica that copies a slot is told the use counts of its entries, so it need not call them idle.
 // 5. A node that pre-copies a slot takes part too, because it may hold the copy for a whole probation.
 
 import type { MemberId, Slot } from "../../base/ids.ts";

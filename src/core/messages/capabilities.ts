@@ -120,6 +120,9 @@ export const WRITE_HISTORIES = "write-histories";
 /** The node compares a slot entry by entry, and sends only what differs (`repair/slot-comparison.ts`). */
 export const FINGERPRINTS = "fingerprints";
 
+/** The node answers a pull with packed records, and takes such a reply (`store/packed-records.ts`). */
+export const PACKED_COPIES = "packed-copies";
+
 /** The node keeps the place of a member that says that it is saving or loading its snapshot. */
 export const KEEP_PLACE = "keep-place";
 

@@ -39,7 +39,8 @@ export const STORED_VERSIONS_MAX = 64;
 /** Maximum keys in a `settle` message. The sender splits a longer list. */
 export const SETTLED_KEYS_MAX = 100;
 
-/** Maximum entries per reply when a node copies a hash slot from another. */
+/** Maximum entries in the reply to a pull: in `pulledSlots`, and in the older `pulled`. */
+export const PULLED_RECORDS_MAX = 4_096;
 export const PULL_ENTRIES_MAX = 512;
 
 /** Maximum entries whose fingerprints one pull lists. */

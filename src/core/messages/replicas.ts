@@ -309,7 +309,7 @@ export interface PullLoaded extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullLoaded";
 }
 
-/** Requests the entries newer than the sender's snapshot, where some node cannot compare fingerprints. */
+/** Requests the entries newer than the sender's snapshot. Only releases up to 0.9.0 send it. */
 export interface PullNewer extends Omit<Pull, "kind" | "isRehearsal" | "listing"> {
   readonly kind: "pullNewer";
   /** The receiver returns only entries with a higher version than this. */
@@ -322,6 +322,40 @@ export interface SlotDigest {
   readonly count: number;
 }
 
+/** What a source did with one slot of a pull. */
+export type SlotOutcome =
+  /** It has sent the slot's entries, or those that differ from the listed ones. */
+  | "sent"
+  /** The digests agree. */
+  | "same"
+  /** The receiver holds much of the slot, and should pull it again with fingerprints. */
+  | "unlisted"
+  /** The source is still copying the slot itself. */
+  | "filling"
+  /** The source has no in-sync copy. */
+  | "absent";
+
+/** The reply to a pull from a node with the capability `packed-copies`. */
+export interface PulledSlots {
+  readonly kind: "pulledSlots";
+  readonly id: number;
+  readonly status: "ok" | "ring";
+  /** One for each of the requested slots that this reply completes, from the first. */
+  readonly outcomes: readonly SlotOutcome[];
+  /** In the same order: the highest versions that the source has evicted and cleared. */
+  readonly floors: readonly number[];
+  readonly cleared: readonly number[];
+  /** Values and tombstones in slot order (`store/packed-records.ts`). */
+  readonly records: Uint8Array;
+  /** See {@link Differences.unmatched}. */
+  readonly unmatched: Uint8Array;
+  /** If the reply ends in the middle of a slot: the last key sent, to resume after. Otherwise "". */
+  readonly after: string;
+  /** Backpressure: clients are waiting at the source, so the next pull should wait a little. */
+  readonly isBusy: boolean;
+}
+
+/** The reply to a pull in releases up to 0.9.0 (`compatibility/legacy-pull-replies.ts`). */
 export interface PullReply {
   readonly kind: "pulled";
   readonly id: number;
@@ -423,6 +457,7 @@ export type ReplicationMessage =
   | PullLoaded
   | PullNewer
   | PullReply
+  | PulledSlots
   | CatchUp
   | CatchUpReply
   | Invalidate

@@ -3,7 +3,7 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { HybridClock, stampOf } from "../cluster/hybrid-clock.ts";
+import { HybridClock } from "../cluster/hybrid-clock.ts";
 import { Outbox } from "../cluster/outbox.ts";
 import { SlotStates } from "../cluster/slot-states.ts";
 import { LargeCollections } from "../collections/large-collections.ts";
@@ -72,9 +72,6 @@ import type {
   ReplicaComponents,
 } from "./components.ts";
 import { PeerDispatcher } from "./peer-dispatcher.ts";
-
-/** A snapshot may lack the writes of this many ms before it, because of replication lag and clock skew. */
-const LATE_WRITES_MS = 5_000;
 
 /** What the components report to the state machine, or ask of it. */
 export interface CoreHooks {
@@ -241,13 +238,13 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
     ...shared,
     leftGraceMs: options.membership.deadGraceMs,
     startedMs: now.monoMs,
-    loadedVersion: warm === undefined ? undefined : stampOf(warm.wallMs - LATE_WRITES_MS),
+    keepsSnapshots: warm !== undefined,
     received: copied,
     loaded,
     isAnyWarm: () => cluster.isAnyWarm,
     // If writes go to all replicas, any one trusted copy has them all.
     mustForget: (copies) => cluster.allSupport(RECOVERY) && (options.defaultWrite !== "all" || copies === 0),
-    isServing: (at) => later().clients.isServing(at),
+    isBusy: (at) => later().clients.isBusy(at),
     lags: (member, key, slot, at) => hints.add(member, { key, slot }, at),
     mayBeStale: (member, slot, at) => hooks.askToCompare(member, slot, at),
     hasHint: (key) => hints.has(key),

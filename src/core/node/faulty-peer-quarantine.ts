@@ -15,6 +15,7 @@ import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { NodeEvent } from "../events.ts";
 import { unpackVersions } from "../eviction/packed-keys.ts";
 import type { PeerMessage } from "../messages/message.ts";
+import { RecordReader } from "../store/packed-records.ts";
 
 /** The ways in which a member can send a message that no correct node would send. */
 export type Offence = "version" | "record" | "members" | "owner";
@@ -113,6 +114,12 @@ function newestVersionIn(message: PeerMessage): number {
       return message.retiredVersion;
     case "clearReplicaReply":
       return Math.max(message.newest, message.known);
+    case "pulledSlots": {
+      let newest = Math.max(0, ...message.floors, ...message.cleared);
+      for (const reader = new RecordReader(message.records); reader.next(); )
+        newest = Math.max(newest, reader.packed.version);
+      return newest;
+    }
     case "pulled": {
       let newest = 0;
       for (const { version } of message.entries) if (version > newest) newest = version;

@@ -9,6 +9,7 @@ import type { MemberId, RingId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import { toLegacyReply } from "../compatibility/legacy-pull-replies.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { KeyAccessReports } from "../eviction/key-access-reports.ts";
 import { PackedKeys } from "../eviction/packed-keys.ts";
@@ -22,7 +23,7 @@ import type { SafeToStopCheck } from "../lifecycle/safe-to-stop-check.ts";
 import type { SnapshotRestoreState } from "../lifecycle/snapshot-restore-state.ts";
 import { type Heartbeats, LONG_STALL_MS } from "../liveness/heartbeats.ts";
 import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
-import { WRITE_HISTORIES } from "../messages/capabilities.ts";
+import { PACKED_COPIES, WRITE_HISTORIES } from "../messages/capabilities.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
@@ -41,7 +42,8 @@ import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
 import { HEARTBEAT_MS } from "../shared/failover-timing.ts";
 import type { Input, Now } from "../state-machine.ts";
-import { isPrepared } from "../store/entry.ts";
+import { isBatched, isPrepared } from "../store/entry.ts";
+import { unpackEntries } from "../store/packed-records.ts";
 import type { Store } from "../store/store.ts";
 import type { CommitParticipant } from "../transactions/commit-participant.ts";
 import type { ClientDispatcher } from "./client-dispatcher.ts";
@@ -332,6 +334,7 @@ export class PeerDispatcher {
       case "safetyReply":
         this.#parts.safety.replied(from, message);
         return;
+      case "pulledSlots":
       case "pulled":
         if (message.status === TRY_AGAIN) this.#sync(from, realNow);
         copyScheduler.pulled(from, message, now, this.#parts.stop.isAnyHandingOver);
@@ -387,24 +390,25 @@ export class PeerDispatcher {
     const { clients, view, hints, outbox, purges, slots, store, uses } = this.#parts;
     this.#parts.invalidationSync.sendUnconfirmed(from);
     this.#parts.cutoffs.forward(from, now);
-    const isHurried = this.#parts.stop.isAnyHandingOver;
+    const isLegacy = !view.can(from, PACKED_COPIES);
     const used = new PackedKeys();
     const answer = answerPull(
       pull,
-      { store, slots, view, purges, used, isHurried, hasTrustedSnapshot: this.#parts.loaded.isTrusted },
-      clients.isServing(now),
+      { store, slots, view, purges, used, isLegacy, hasTrustedSnapshot: this.#parts.loaded.isTrusted },
+      clients.isBusy(now),
     );
     // A node that pre-copies is no replica yet, and would refuse the lists.
     if (pull.kind !== "pull" || !pull.isRehearsal)
-      for (const entry of answer.entries) hints.sendOperationList(from, entry, now);
-    outbox.peer(from, answer);
+      for (const entry of unpackEntries(answer.records, isBatched)) hints.sendOperationList(from, entry, now);
+    outbox.peer(from, isLegacy ? toLegacyReply(answer, pull.slots) : answer);
     uses.sendCounts(from, used);
+    const supplied = answer.outcomes.map((outcome) => outcome === "sent" || outcome === "same");
     if (pull.kind === "pullLoaded")
-      this.#parts.snapshotHandoff.merged(pull.slots.filter((_, index) => answer.entitled[index]));
+      this.#parts.snapshotHandoff.merged(pull.slots.filter((_, index) => supplied[index]));
     if (pull.kind !== "pull" || pull.isRehearsal || answer.status !== "ok") return;
     const first = pull.after === "" ? 0 : 1;
-    const end = answer.slotsDone + (answer.after === "" ? 0 : 1);
-    const begun = pull.slots.slice(first, end).filter((_, index) => answer.entitled[first + index] ?? true);
+    const end = supplied.length + (answer.after === "" ? 0 : 1);
+    const begun = pull.slots.slice(first, end).filter((_, index) => supplied[first + index] ?? true);
     hints.pulling(from, begun);
   }
 

@@ -14,8 +14,8 @@ import type { CopyCounts } from "./copy-counts.ts";
 export interface CopyParts extends StaleValueCheckParts {
   readonly clock: HybridClock;
   readonly purges: PurgeHistory;
-  /** Whether this node is currently serving client requests. */
-  isServing(now: Now): boolean;
+  /** Whether client requests have had to wait at this node, so that copying should leave them time. */
+  isBusy(now: Now): boolean;
   /** Called when a member turns out to lack the key's version that this node holds. */
   lags(member: MemberId, key: string, slot: Slot, now: Now): void;
   /** Called when a member may hold stale values of the slot. The member is asked to run anti-entropy. */
@@ -70,8 +70,6 @@ interface WarmUpJob extends ReplicaJob {
   readonly kind: "warmUp";
   /** Whether to copy the data that members loaded from snapshots, even from members that are not in sync. */
   readonly isOfLoaded?: boolean;
-  /** Copies only entries above this version. If set, the peer's removals are not copied. @default 0 */
-  readonly since?: number;
   /** Whether the job follows a ring change, so that a repeated request moves its slot ahead. */
   readonly isPlanned?: boolean;
   /** Whether a copy from this member counts towards the `needed` number of copies. Default: always. */
@@ -90,7 +88,6 @@ export type ResolvedCopyJob = Required<Omit<WarmUpJob, "kind">> & Pick<CopyJob, 
 export function resolveCopyJob(job: CopyJob): ResolvedCopyJob {
   return {
     isOfLoaded: false,
-    since: 0,
     isPlanned: false,
     enough: () => 0,
     isRequired: () => true,

@@ -7,7 +7,6 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
-import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
@@ -81,7 +80,8 @@ export class PreCopy {
       kind: "preCopy",
       slots: wanted,
       candidates: (slot) => this.#holders.of(slot, view.ring, view.ring),
-      needed: (slot) => sourcesNeeded(view.ring?.preferenceList(slot).length ?? 1),
+      // Warm-up compares the slot with enough replicas before it is in sync.
+      needed: () => 1,
     });
     return true;
   }

@@ -6,142 +6,126 @@
 // otherwise sent whole. A node that could list it, and holds much of it, is asked to do so first.
 
 import type { Slot } from "../../base/ids.ts";
+import { invariant } from "../../base/invariants.ts";
 import { PackedKeys } from "../eviction/packed-keys.ts";
-import { LISTED_ENTRIES_MAX, PULL_ENTRIES_MAX } from "../messages/limits.ts";
-import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
+import { LISTED_ENTRIES_MAX, PULL_ENTRIES_MAX, PULLED_RECORDS_MAX } from "../messages/limits.ts";
+import type { Pull, PulledSlots, PullLoaded, PullNewer, SlotOutcome } from "../messages/replicas.ts";
 import { REFUSED } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { Fingerprints } from "../store/fingerprints.ts";
-import { positionOf, SlotWalk, STEP_ENTRIES_MAX } from "../store/slot-walk.ts";
-import type { Store, WalkPosition } from "../store/store.ts";
+import type { PackedEntry } from "../store/packed-entry.ts";
+import { RECORD_HEADER_BYTES, RecordWriter } from "../store/packed-records.ts";
+import { positionOf } from "../store/slot-walk.ts";
+import type { EntrySink, Store } from "../store/store.ts";
 import type { CopyParts } from "./copy-job.ts";
 import { compareRange, type DifferenceSink, type ListedRange } from "./slot-comparison.ts";
 
-/**
- * A reply takes no further slot beyond this many bytes, and ends within a slot at twice as many. Clients'
- * writes wait behind a reply on the connection.
- */
-const ANSWER_BYTES_MAX = 128 * 1024;
-/** The most entries in a reply while clients are served. Otherwise twice as many: the protocol's limit. */
-const ANSWER_ENTRIES_MAX = PULL_ENTRIES_MAX / 2;
+/** A reply ends with the entry that reaches this size. Clients' writes wait behind it on the connection. */
+const ANSWER_BYTES_MAX = 512 * 1024;
+const ANSWER_ENTRIES_MAX = PULLED_RECORDS_MAX;
+/** Room for the entry that crosses the limit, unless its value is split into chunks. */
+const LAST_ENTRY_BYTES = 20 * 1024;
 
 export interface PullParts extends Pick<CopyParts, "store" | "slots" | "view" | "purges"> {
   readonly hasTrustedSnapshot?: boolean;
-  /** Whether a stopping member is waiting for the copy. */
-  readonly isHurried?: boolean;
+  /** Whether the reply will be converted for a release up to 0.9.0. */
+  readonly isLegacy?: boolean;
   /** Collects the uses of the reply's keys, which the receiver should count. */
   readonly used?: PackedKeys;
 }
 
-/** Builds the reply to one pull. `isBusy`: whether this node is serving client requests. */
+/** Builds the reply to one pull. `isBusy`: whether the next pull should wait. */
 export function answerPull(
   pull: Pull | PullLoaded | PullNewer,
   parts: PullParts,
   isBusy: boolean,
-): PullReply {
+): PulledSlots {
   const { store, slots, view, purges } = parts;
-  const { id } = pull;
-  const nothing = { entries: [], slotsDone: 0, floors: [], cleared: [], entitled: [], isSame: [], after: "" };
-  const offersLoaded = pull.kind === "pullLoaded" && parts.hasTrustedSnapshot === true;
-  const since = pull.kind === "pullNewer" ? pull.since : 0;
-  const listing = pull.kind === "pullNewer" ? undefined : pull.listing;
-  if ((pull.kind !== "pull" || !pull.isRehearsal) && view.ring?.id !== pull.ringId)
-    return { kind: "pulled", id, status: REFUSED.otherRing, ...nothing, isBusy };
-
-  const page = new Page(parts, {
-    since,
-    bytesMax: (parts.isHurried === true ? 4 : 1) * ANSWER_BYTES_MAX,
-    entriesMax: (parts.isHurried === true || !isBusy ? 2 : 1) * ANSWER_ENTRIES_MAX,
-  });
-  const [floors, cleared, entitled, isSame]: [number[], number[], boolean[], boolean[]] = [[], [], [], []];
-  const unlisted: Slot[] = [];
-  for (let index = 0; index < pull.slots.length; index++) {
+  const isOfRing = (pull.kind === "pull" && pull.isRehearsal) || view.ring?.id === pull.ringId;
+  const page = new Page(parts, pull.kind === "pullNewer" ? pull.since : 0);
+  const [outcomes, floors, cleared]: [SlotOutcome[], number[], number[]] = [[], [], []];
+  for (let index = 0; isOfRing && index < pull.slots.length; index++) {
     const slot = pull.slots[index]!;
-    const cursor = index === 0 ? pull.after : "";
-    const asked = pull.digests[index];
-    const held = store.digest(slot);
-    const isSource = slots.isCopySource(slot);
-    // Of a trusted snapshot, offer every slot that has data, even one that now belongs to other members.
-    const isEntitled = isSource || (offersLoaded && (slots.isWarming(slot) || held.count > 0));
-    const isSameSum = asked?.sum === held.sum || asked?.sum === store.strictDigest(slot).sum;
-    const isEqual = cursor === "" && isSameSum && asked?.count === held.count;
-    const listed = listing?.fingerprints[index];
-    if (isEntitled && listed !== undefined) {
-      const until = index === pull.slots.length - 1 ? (listing?.until ?? "") : "";
-      const floor = listing?.floors[index] ?? 0;
-      if (!page.compare({ slot, listed: new Fingerprints(listed), floor, after: cursor, until })) break;
-    } else if (isEntitled && !isEqual) {
-      const holdsMuch = held.count > 0 && 2 * (asked?.count ?? 0) > held.count;
-      if (listing !== undefined && cursor === "" && holdsMuch) unlisted.push(slot);
-      else if (!page.add(slot, cursor)) break;
-    }
+    const outcome = answerSlot(pull, index, { parts, page });
+    if (outcome === undefined) break;
+    outcomes.push(outcome);
     // The highest version evicted from the slot. For snapshot data, only evictions before the snapshot count.
-    floors.push(isSource ? store.floor(slot) : purges.inheritedFloor(slot));
+    floors.push(slots.isCopySource(slot) ? store.floor(slot) : purges.inheritedFloor(slot));
     cleared.push(store.clearedVersion(slot));
-    entitled.push(isEntitled && unlisted.at(-1) !== slot);
-    isSame.push(isEntitled ? isEqual : slots.isFilling(slot));
   }
-  const { entries, after } = page;
-  const unmatched = page.unmatchedKeys.bytes;
-  return {
-    kind: "pulled",
-    id,
-    status: "ok",
-    entries,
-    slotsDone: floors.length,
-    floors,
-    cleared,
-    entitled,
-    isSame,
-    after,
-    isBusy,
-    ...(unlisted.length + unmatched.length > 0 && { differences: { unlisted, unmatched } }),
-  };
+  const { after } = page;
+  invariant(!isOfRing || pull.slots.length === 0 || outcomes.length > 0 || after !== "", "a pull advances");
+  const status = isOfRing ? "ok" : REFUSED.otherRing;
+  const found = { records: page.records.bytes, unmatched: page.unmatchedKeys.bytes };
+  return { kind: "pulledSlots", id: pull.id, status, outcomes, floors, cleared, ...found, after, isBusy };
 }
 
-interface PageLimits {
-  /** Entries up to this version are left out. */
-  readonly since: number;
-  readonly bytesMax: number;
-  readonly entriesMax: number;
+/** Adds what differs in one slot to the page. Returns `undefined` if the page had no room for all of it. */
+function answerSlot(
+  pull: Pull | PullLoaded | PullNewer,
+  index: number,
+  { parts, page }: { readonly parts: PullParts; readonly page: Page },
+): SlotOutcome | undefined {
+  const { store, slots } = parts;
+  const slot = pull.slots[index]!;
+  const held = store.digest(slot);
+  // Of a trusted snapshot, offer every slot that has data, even one that now belongs to other members.
+  const offersLoaded = pull.kind === "pullLoaded" && parts.hasTrustedSnapshot === true;
+  if (!slots.isCopySource(slot) && !(offersLoaded && (slots.isWarming(slot) || held.count > 0)))
+    return slots.isFilling(slot) ? "filling" : "absent";
+
+  const after = index === 0 ? pull.after : "";
+  const asked = pull.digests[index];
+  const isSameSum = asked?.sum === held.sum || asked?.sum === store.strictDigest(slot).sum;
+  const outcome = after === "" && isSameSum && asked?.count === held.count ? "same" : "sent";
+  const listing = pull.kind === "pullNewer" ? undefined : pull.listing;
+  const listed = listing?.fingerprints[index];
+  if (listing !== undefined && listed !== undefined) {
+    const until = index === pull.slots.length - 1 ? listing.until : "";
+    const range = { slot, listed: new Fingerprints(listed), floor: listing.floors[index] ?? 0, after, until };
+    return page.compare(range) ? outcome : undefined;
+  }
+  if (outcome === "same") return outcome;
+  // Release 0.9.0 shows that it can list a slot by sending an empty listing.
+  const canList = listing !== undefined || (parts.isLegacy !== true && pull.kind !== "pullNewer");
+  if (canList && after === "" && held.count > 0 && 2 * (asked?.count ?? 0) > held.count) return "unlisted";
+  return page.add(slot, after) ? outcome : undefined;
 }
 
 /** Collects the entries of one reply. */
-class Page implements DifferenceSink {
-  readonly entries: Entry[] = [];
+class Page implements DifferenceSink, EntrySink {
+  readonly records = new RecordWriter(ANSWER_BYTES_MAX + LAST_ENTRY_BYTES);
   /** The last key visited, if the page ends within a slot. */
   after = "";
   readonly unmatchedKeys = new PackedKeys();
   readonly #store: Store;
   readonly #used: PackedKeys | undefined;
-  readonly #limits: PageLimits;
+  /** Entries up to this version are left out. They take their room all the same, which bounds the work. */
+  readonly #since: number;
+  readonly #entriesMax: number;
+  #slot = 0 as Slot;
   #bytes = 0;
   #visited = 0;
   #skipped = 0;
 
-  constructor({ store, used }: PullParts, limits: PageLimits) {
+  constructor({ store, used, isLegacy }: PullParts, since: number) {
     this.#used = used;
     this.#store = store;
-    this.#limits = limits;
+    this.#since = since;
+    this.#entriesMax = Math.min(ANSWER_ENTRIES_MAX, isLegacy === true ? PULL_ENTRIES_MAX : Infinity);
+  }
+
+  get isFull(): boolean {
+    return this.#visited >= this.#entriesMax || this.#bytes >= ANSWER_BYTES_MAX;
   }
 
   /** Adds the slot's entries that follow the key `cursor`. Returns whether all of them had room. */
   add(slot: Slot, cursor: string): boolean {
     const store = this.#store;
-    const { since, entriesMax } = this.#limits;
-    let left = store.digest(slot).count;
-    if (!this.#takesSlot()) return false;
-    // A slot that arrives in parts costs the receiver more, so a small one is left to the next reply.
-    if (left > entriesMax - this.entries.length && 2 * left <= entriesMax) return false;
+    if (!this.#hasRoomFor(store.digest(slot).count)) return false;
+    this.#slot = slot;
     const after = positionOf(store, cursor);
-    for (const entry of since === 0 ? store.entries(slot, after) : this.#walkNewer(slot, after)) {
-      const hasRoom = entry.version <= since || this.send(entry);
-      this.#visited++;
-      if (--left > 0 && (!hasRoom || this.#visited >= 2 * STEP_ENTRIES_MAX)) {
-        this.after = entry.key;
-        break;
-      }
-    }
+    this.after = store.packAfter(slot, after, this);
     const last = this.after === "" ? undefined : positionOf(store, this.after);
     const isWhole = cursor === "" && last === undefined;
     for (const hash of store.usedHashes(slot, isWhole ? undefined : after, last)) this.used(slot, hash);
@@ -150,16 +134,25 @@ class Page implements DifferenceSink {
 
   /** Adds the entries that differ from the listed ones. Returns whether that completes the slot. */
   compare(range: ListedRange): boolean {
-    if (!this.#takesSlot()) return false;
+    if (this.isFull) return false;
+    this.#slot = range.slot;
     this.after = compareRange(this.#store, range, this);
     return this.after === "";
   }
 
+  packed(entry: PackedEntry): void {
+    if (entry.version > this.#since) this.records.packed(this.#slot, entry);
+    this.#count(entry.keyBytes + (entry.valueBytes ?? 0));
+  }
+
+  entry(entry: Entry): void {
+    if (entry.version > this.#since) this.records.entry(this.#slot, entry);
+    this.#count(entry.key.length + (entry.value?.length ?? 0));
+  }
+
   send(entry: Entry): boolean {
-    const { bytesMax, entriesMax } = this.#limits;
-    this.entries.push(entry);
-    this.#bytes += entry.key.length + (entry.value?.length ?? 0) + 32;
-    return this.#bytes < bytesMax + ANSWER_BYTES_MAX && this.entries.length < entriesMax;
+    this.entry(entry);
+    return !this.isFull;
   }
 
   skip(): boolean {
@@ -174,19 +167,15 @@ class Page implements DifferenceSink {
     this.#used?.add(slot, hash);
   }
 
-  #takesSlot(): boolean {
-    const { bytesMax, entriesMax } = this.#limits;
-    return this.entries.length < entriesMax && this.#bytes < bytesMax && this.#visited < STEP_ENTRIES_MAX;
+  #count(bytes: number): void {
+    this.#visited++;
+    this.#bytes += RECORD_HEADER_BYTES + bytes;
   }
 
-  /** Like {@link Store.entries}, but does not read the values that will be left out. */
-  *#walkNewer(slot: Slot, after: WalkPosition): Generator<Entry, void> {
-    for (const walk = new SlotWalk(this.#store, slot, after); !walk.isDone; ) {
-      for (const head of walk.next()) {
-        const isNewer = head.version > this.#limits.since;
-        const entry = isNewer ? this.#store.peek(slot, head.key) : { ...head, value: undefined };
-        if (entry !== undefined) yield entry;
-      }
-    }
+  /** A slot that arrives in parts costs the receiver more, so one that may not fit is left for later. */
+  #hasRoomFor(count: number): boolean {
+    const visited = this.#visited;
+    if (visited === 0) return true;
+    return visited + count <= this.#entriesMax && this.#bytes * (1 + count / visited) < ANSWER_BYTES_MAX;
   }
 }

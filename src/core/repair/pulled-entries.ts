@@ -2,17 +2,19 @@
 // this node, or lacks an entry, this node sends it the entry by hinted handoff. The source may never notice
 // the difference by itself.
 
-import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isKept } from "../store/entry.ts";
-import type { MergeResult } from "../store/store.ts";
+import { RECORD_HEADER_BYTES, type SlotRecords, unpackEntries } from "../store/packed-records.ts";
+import type { MergeOptions, MergeResult } from "../store/store.ts";
 import type { CopyParts, ResolvedCopyJob } from "./copy-job.ts";
 import type { PullQueue } from "./pull-queue.ts";
 
 /** Above this many entries, sizing a new slot's index at once is cheaper than letting it grow. */
 const PRESIZED_ENTRIES_MIN = 4;
+
+const COPIED: MergeOptions = Object.freeze({ cold: true, isCounted: true });
 
 /** What the job knows about a slot's other sources. */
 export interface SourceProgress {
@@ -20,11 +22,15 @@ export interface SourceProgress {
   hasCopied(slot: Slot, member: MemberId): boolean;
   /** Called for a version that the slot's earlier sources lack. Returns whether this node may keep it. */
   added(slot: Slot, entry: Entry): boolean;
+  /** Called for an entry that could not be stored yet. */
+  refused(slot: Slot): void;
 }
 
 interface PulledSlot {
   readonly slot: Slot;
   readonly askedMs: number;
+  /** The sources from which the slot has been copied. */
+  readonly earlier: readonly PullQueue[];
 }
 
 export class PulledEntries {
@@ -41,27 +47,40 @@ export class PulledEntries {
     this.#progress = progress;
   }
 
-  /** Stores the entries of a reply to the pull that was sent at `askedMs`. */
-  merge(source: PullQueue, entries: readonly Entry[], askedMs: number, now: Now): void {
-    const { received } = this.#parts;
-    for (let start = 0, end = 1; start < entries.length; start = end++) {
-      const slot = slotOfKey(entries[start]!.key);
-      while (end < entries.length && slotOfKey(entries[end]!.key) === slot) end++;
-      this.#mergeSlot(source, entries.slice(start, end), { slot, askedMs }, now);
+  /** Stores the records of a reply to the pull that was sent at `askedMs`. */
+  merge(source: PullQueue, runs: readonly SlotRecords[], askedMs: number, now: Now): void {
+    if (runs.length === 0) return;
+    const { store, slots, promises, received } = this.#parts;
+    const promised = promises.slots();
+    for (const { slot, count, bytes } of runs) {
+      if (count > PRESIZED_ENTRIES_MIN && store.digest(slot).count === 0) store.expect?.(slot, count);
+      const earlier = this.#progress.copiedFrom(slot);
+      const isFirstCopy = earlier.length === 0 && !slots.isInSync(slot) && !promised.has(slot);
+      const rest = isFirstCopy ? this.#mergeNewKeys(slot, bytes, now) : unpackEntries(bytes);
+      this.#mergeSlot(source, rest, { slot, askedMs, earlier }, now);
+      const size = bytes.length - count * RECORD_HEADER_BYTES;
+      this.entryCount += count;
+      this.byteCount += size;
+      received.entriesTotal += count;
+      received.bytesTotal += size;
     }
-    const bytes = entries.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
-    this.entryCount += entries.length;
-    this.byteCount += bytes;
-    received.entriesTotal += entries.length;
-    received.bytesTotal += bytes;
+  }
+
+  /**
+   * Fast path for a slot's first copy: stores the plain values of absent keys without decoding them, and
+   * returns the other entries. No source can lack such a value, and no promise or transaction holds its key.
+   */
+  #mergeNewKeys(slot: Slot, records: Uint8Array, now: Now): readonly Entry[] {
+    const { store, clock } = this.#parts;
+    return unpackEntries(records, (packed) => {
+      clock.observe(packed.version, now.wallMs);
+      return packed.version <= store.floor(slot) || store.mergePacked?.(slot, packed, now.wallMs) !== true;
+    });
   }
 
   #mergeSlot(source: PullQueue, entries: readonly Entry[], pulled: PulledSlot, now: Now): void {
     const { store, clock, promises, transactions, slots, isDead } = this.#parts;
-    const { slot } = pulled;
-    const earlier = this.#progress.copiedFrom(slot);
-    if (entries.length > PRESIZED_ENTRIES_MIN && store.digest(slot).count === 0)
-      store.expect?.(slot, entries.length);
+    const { slot, earlier } = pulled;
     for (const entry of entries) {
       const before = earlier.length > 0 ? store.strictDigest(slot).sum : 0;
       const held = store.head(slot, entry.key);
@@ -85,7 +104,7 @@ export class PulledEntries {
       // into memory, because an in-sync replica must hold all of those.
       if (status === "retry" || (status === "full" && !slots.isInSync(slot) && store.isUnevictable(entry))) {
         slots.flagForRepair(slot);
-        source.refused.add(slot);
+        this.#progress.refused(slot);
         continue;
       }
       if (status === "stored") this.#parts.copied(entry, slot, now);
@@ -113,7 +132,7 @@ export class PulledEntries {
   ): MergeResult["status"] | "retry" {
     const { store, slots, purges, mayBeStale } = this.#parts;
     const { key, version, origin, value } = entry;
-    const { status } = store.merge(slot, entry, now.wallMs, { cold: true });
+    const { status } = store.merge(slot, entry, now.wallMs, COPIED);
     if (status !== "newer" || store.head(slot, key) !== undefined) return status;
     if (version <= store.clearedVersion(slot)) {
       // The source has missed a clear. It gets no hint for that if it has gained the slot since.
@@ -127,7 +146,7 @@ export class PulledEntries {
     const question = { key, version, origin, isUnevictable: store.isUnevictable(entry), ...evidence };
     const cause = isInSync ? purges.causeOf(slot, question) : purges.loggedCauseOf(slot, question);
     if (cause === "missed")
-      return store.merge(slot, entry, now.wallMs, { cold: true, belowFloor: true }).status;
+      return store.merge(slot, entry, now.wallMs, { ...COPIED, belowFloor: true }).status;
     if (cause === "unsure" && value === undefined) purges.inherit(slot, version);
     else if (cause === "unsure") mayBeStale(member, slot, now);
     return cause === "retry" ? cause : status;

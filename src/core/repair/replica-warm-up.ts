@@ -16,7 +16,7 @@
 import type { Slot } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
-import { FINGERPRINTS, SNAPSHOTS } from "../messages/capabilities.ts";
+import { SNAPSHOTS } from "../messages/capabilities.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import { canVouch } from "../replica/copy-trust-rules.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
@@ -35,11 +35,8 @@ export interface ReplicaWarmUpParts extends CopyParts {
   readonly leftGraceMs: number;
   /** When this process started, in its monotonic clock. */
   readonly startedMs: number;
-  /**
-   * The loaded snapshot contains all of this node's writes up to this version. 0 if no snapshot was loaded;
-   * `undefined` if snapshots are disabled.
-   */
-  readonly loadedVersion: number | undefined;
+  /** Whether this node writes snapshots. */
+  readonly keepsSnapshots: boolean;
   /** How far the loaded snapshot is trusted. @default not at all */
   readonly loaded?: { readonly isTrusted: boolean; readonly isFullRestart: boolean };
   /** Whether another member has loaded a snapshot. @default false */
@@ -54,8 +51,6 @@ export class ReplicaWarmUp {
   readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
   copy: SlotCopyJob | undefined;
-  /** Whether the current job only brings the loaded snapshot up to date. */
-  #isRefreshing = false;
   /** Slots that too few in-sync replicas could supply. They are restored from the replicas' snapshots. */
   #unsourcedSlots: Slot[] = [];
   /**
@@ -102,7 +97,6 @@ export class ReplicaWarmUp {
   /** Cancels the copy job in progress. Slots that are already copied are kept. */
   restart(): void {
     this.copy = undefined;
-    this.#isRefreshing = false;
     this.#unsourcedSlots = [];
   }
 
@@ -114,7 +108,6 @@ export class ReplicaWarmUp {
     if (this.copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
     if (this.copy === undefined) return;
     this.copy.advance(now);
-    if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a job has a ring
     // Merge the snapshots when the copy is done, or may be deadlocked. After a ring change, this node and its
     // source may each be waiting for the other to get in sync. After a full restart, a key may be waiting for
     // a transaction whose record is in a slot that has yet to be merged.
@@ -125,39 +118,17 @@ export class ReplicaWarmUp {
   }
 
   #begin(ring: Ring, now: Now): void {
-    const { slots, outbox, view, loadedVersion = 0 } = this.#parts;
+    const { slots, outbox } = this.#parts;
     this.#slots = slots.warmingCount;
     this.#sinceMs = now.monoMs;
     this.#forgettingVersion = forgettingVersion(now.wallMs);
     this.#hasAnnouncedDiscard = false;
     this.#filledFromFew = 0;
     outbox.event({ type: "fillStarted", slots: slots.warmingCount });
-    if (loadedVersion > 0 && this.#hasSnapshots() && !view.allSupport(FINGERPRINTS)) this.#refresh(ring, now);
-    else this.#copyAll(ring, now);
-  }
-
-  /**
-   * Releases up to 0.8.0 send a whole slot if it differs. So this first pass pulls the entries written since
-   * the snapshot. Unless the cache evicts, most digests then agree in the full copy that follows.
-   */
-  #refresh(ring: Ring, now: Now): void {
-    const { slots, loadedVersion = 0 } = this.#parts;
-    this.#isRefreshing = true;
-    this.copy = new SlotCopyJob(this.#parts, {
-      kind: "warmUp",
-      ringId: ring.id,
-      since: loadedVersion,
-      slots: slots.warming(),
-      candidates: (slot) => this.#holders.ofFilling(slot, ring),
-      needed: () => 1,
-      enough: () => 0,
-      done: () => {},
-    });
-    this.copy.advance(now);
+    this.#copyAll(ring, now);
   }
 
   #copyAll(ring: Ring, now: Now): void {
-    this.#isRefreshing = false;
     const { slots } = this.#parts;
     const holders = this.#holders;
     const isUrgent = this.#urgency(ring);
@@ -242,8 +213,8 @@ export class ReplicaWarmUp {
 
   /** Whether snapshots are in use and every member runs a release that can serve snapshot data to peers. */
   #hasSnapshots(): boolean {
-    const { loadedVersion, isAnyWarm, view } = this.#parts;
-    return (loadedVersion !== undefined || isAnyWarm?.() === true) && view.allSupport(SNAPSHOTS);
+    const { keepsSnapshots, isAnyWarm, view } = this.#parts;
+    return (keepsSnapshots || isAnyWarm?.() === true) && view.allSupport(SNAPSHOTS);
   }
 
   /** For the slots without enough in-sync sources, merges the data that replicas loaded from snapshots. */

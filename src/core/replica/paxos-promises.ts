@@ -47,6 +47,13 @@ export class PaxosPromises {
     return all.reduce((most, { version }) => Math.max(most, version), 0);
   }
 
+  /** The slots in which this replica has promised anything. Visits every promise. */
+  slots(): ReadonlySet<Slot> {
+    const slots = new Set(this.#bySlot.keys());
+    for (const { slot } of this.#byKey.values()) slots.add(slot);
+    return slots;
+  }
+
   /** Whether the version may be stored under the key: no promise for a higher version forbids it. */
   mayStore(slot: Slot, key: string, entry: EntryVersion): boolean {
     if (this.#bySlot.size > 0 && entry.version <= (this.#bySlot.get(slot)?.version ?? 0)) return false;

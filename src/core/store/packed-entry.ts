@@ -1,5 +1,5 @@
-// A zero-copy view of an entry: the offsets of its key and value, and its numeric fields. Snapshots use it to
-// save and load entries without allocating a string, buffer or object for each.
+// A zero-copy view of an entry: the offsets of its key and value, and its numeric fields. Snapshots and slot
+// copies use it to move entries without allocating a string, buffer or object for each.
 
 import type { Entry, ValueFormat } from "../messages/values.ts";
 
@@ -32,7 +32,7 @@ export function copyKey({ view, keyAt, keyBytes }: PackedEntry, target: DataView
   copyBytes(view, keyAt, target, at, keyBytes);
 }
 
-/** Copies the entry's value to byte `at` of `target`. Not for tombstones. */
+/** Copies the entry's value to byte `at` of `target`. A tombstone has none. */
 export function copyValue(entry: PackedEntry, target: DataView, at: number): void {
   copyBytes(entry.view, entry.valueAt, target, at, entry.valueBytes ?? 0);
 }

@@ -438,8 +438,8 @@ export class RecordTable {
     return { chunks: this.#putChunks(put, tail, chunks), inline, storedBytes: storedBytes + patch.length };
   }
 
-  /** Stores an unchunked value under a new key, in the main queue. Needs room as {@link put} does. */
-  putPacked(slot: number, key: KeyBuffer, entry: PackedEntry): void {
+  /** Stores a new key's unchunked value in the main queue, as {@link put} does. Returns its address. */
+  putPacked(slot: number, key: KeyBuffer, entry: PackedEntry): number {
     const { hash } = key;
     const valueBytes = entry.valueBytes ?? 0;
     const place = this.#place;
@@ -464,6 +464,7 @@ export class RecordTable {
     if (isValue && place.dueMs !== 0) this.expiring?.add(slot, databaseAt(words, at), entry.version);
     this.ledger.add(slot, hash, entry, isValue);
     this.index.insert(slot, hash, ref);
+    return ref;
   }
 
   /** Adds a new value to the count of its numbered database. Call it before updating the slot counters. */

@@ -525,11 +525,14 @@ export class SegmentStore implements Store {
     const key = this.#key;
     if (valueBytes === undefined || recordTable.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
     if (this.invalidations.seq > 0 || ledger.cleared(slot) > 0 || isUnevictablePacked(entry)) return false;
-    if (this.#isKeptByPolicy(entry) || this.#watch.watches(slot) || !key.maybeSetPacked(entry)) return false;
+    if (this.#isKeptByPolicy(entry) || this.#observer !== undefined || !key.maybeSetPacked(entry))
+      return false;
     if (recordTable.find(slot, key.hash, key) !== 0) return false;
     if (key.length + valueBytes > this.#packedBytesMax) return false;
     if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, key.hash)) return false;
-    recordTable.putPacked(slot, key, entry);
+    const ref = recordTable.putPacked(slot, key, entry);
+    if (this.#watch.watches(slot))
+      this.#watch.changed(slot, recordTable.entryOf(ref, recordTable.keyOf(ref)));
     return true;
   }
 
@@ -565,13 +568,33 @@ export class SegmentStore implements Store {
     for (const refs of this.#refsByTable(slot, part)) {
       for (let index = 0; index < refs.length; index++) {
         if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
-        const ref = refs[index]!;
-        const key = this.#recordTable.keyOf(ref);
-        yield this.#isRecordInvalidated(ref, key)
-          ? invalidatedEntryOf(this.#recordTable.tombstoneOf(ref))
-          : this.#collections.entryOf(ref, key);
+        yield this.#listedEntry(refs[index]!);
       }
     }
+  }
+
+  #listedEntry(ref: number): Entry {
+    const key = this.#recordTable.keyOf(ref);
+    return this.#isRecordInvalidated(ref, key)
+      ? invalidatedEntryOf(this.#recordTable.tombstoneOf(ref))
+      : this.#collections.entryOf(ref, key);
+  }
+
+  packAfter(slot: Slot, after: WalkPosition, taker: EntrySink): string {
+    const table = this.#recordTable;
+    const hasRules = this.invalidations.seq > 0;
+    let ref = 0;
+    for (const refs of this.#refsAfter(slot, after)) {
+      for (let index = 0; index < refs.length; index++) {
+        if (taker.isFull) return table.keyOf(ref);
+        if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
+        ref = refs[index]!;
+        const isInvalidated = hasRules && this.#isRecordInvalidated(ref, table.keyOf(ref));
+        if (!isInvalidated && table.showPacked(ref, this.#packed)) taker.packed(this.#packed);
+        else taker.entry(this.#listedEntry(ref));
+      }
+    }
+    return "";
   }
 
   #refsByTable(slot: Slot, part: SlotPart | undefined): Iterable<readonly number[]> {
@@ -859,7 +882,8 @@ export class SegmentStore implements Store {
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     const { queue, uses } = place ?? this.#placeOf(replaced, hash, isCold);
     recordTable.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
-    if (isCold && queue === MAIN && uses === 0) this.#listener.idle(slot, hash);
+    if (isCold && options?.isCounted !== true && queue === MAIN && uses === 0)
+      this.#listener.idle(slot, hash);
     return STORED;
   }
 

@@ -41,6 +41,8 @@ export type EvictionPolicy = (typeof EVICTION_POLICIES)[number];
 export interface MergeOptions {
   /** The entry comes from another replica, not from a client, so it does not count as a use for eviction. */
   readonly cold?: boolean;
+  /** That replica also sends the key's use count, so the others need not be told that the key is idle. */
+  readonly isCounted?: boolean;
   /**
    * Stores the entry even if a newer version was evicted from its hash slot. The caller must know that this
    * node missed the write, rather than evicted or deleted it.
@@ -311,11 +313,16 @@ export interface Store {
    * the order of {@link Store.heads}, and returns their number. Includes invalidated entries.
    */
   pack?(slot: Slot, taker: EntrySink): number;
+  /**
+   * Like {@link Store.pack}, for the entries that {@link Store.entries} lists beyond `after`. `taker` must
+   * have room for one. Returns the key after which to resume; "" if the slot is complete.
+   */
+  packAfter(slot: Slot, after: WalkPosition, taker: EntrySink): string;
   /** Presizes the slot for `count` entries that are about to arrive. */
   expect?(slot: Slot, count: number): void;
   /**
-   * Fast path of {@link Store.merge} for loading snapshots. It handles only a plain value whose key is not in
-   * the store, and returns false for any other entry. It skips the check against evicted versions.
+   * Fast path of {@link Store.merge} for snapshots and copied slots. It handles only a plain value whose key
+   * is not in the store, and returns false for any other entry. It skips the check against evicted versions.
    */
   mergePacked?(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**

@@ -264,6 +264,8 @@ export function roughBytes(message: Message): number {
         (sum, listed) => sum + (listed?.length ?? 0),
         rest + 32 * message.slots.length,
       );
+    case "pulledSlots":
+      return rest + 32 * message.outcomes.length + message.records.length + message.unmatched.length;
     case "pulled":
       return message.entries.reduce(
         (sum, { key, value }) => sum + rest + key.length + (value?.length ?? 0),

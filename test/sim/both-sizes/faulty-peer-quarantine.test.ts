@@ -12,8 +12,10 @@ import {
   OFFENCES_MAX,
   QUARANTINE_MS,
 } from "../../../src/core/node/faulty-peer-quarantine.ts";
+import { packEntries } from "../../../src/core/store/packed-records.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../support/first-try.ts";
+import { entry as plainEntry } from "../../unit/core/fixture.ts";
 import { MiniCluster } from "../../unit/core/mini-cluster.ts";
 
 const EVIL = "n5" as MemberId;
@@ -89,6 +91,13 @@ describe("FaultyPeerQuarantine", () => {
       (floor) => ({
         ...{ kind: "pulled", id: 1, status: "ok", entries: [], slotsDone: 1, floors: [floor], cleared: [0] },
         ...{ entitled: [true], isSame: [false], after: "", isBusy: false },
+      }),
+    ],
+    [
+      "a packed record",
+      (version) => ({
+        ...{ kind: "pulledSlots", id: 1, status: "ok", outcomes: [], floors: [], cleared: [], after: "k" },
+        ...{ records: packEntries([plainEntry({ version })]), unmatched: new Uint8Array(0), isBusy: false },
       }),
     ],
   ])("hasForgedVersion detects an impossibly high version in %s", (_name, make) => {

@@ -237,16 +237,17 @@ describe("NodeCore", () => {
     expect(core.safety(askedMs, cluster.now)?.isSafe).toBe(true);
   });
 
-  test("status counts a joining node's slots as received before they are compared", () => {
+  test("status counts a joining node's slots as done once one source has sent them", () => {
     const cluster = started(NAMES.slice(0, 3));
     let replies = 0;
-    cluster.isLost = (_from, to, kind) => to === "n4" && kind === "pulled" && ++replies > 1;
+    cluster.isLost = (_from, to, kind) => to === "n4" && kind === "pulledSlots" && ++replies > 1;
 
     cluster.start("n4");
     cluster.runUntil(() => replies > 1, 20_000);
 
     const { slotsDone, slotsReceived, slotsTotal } = cluster.nodes.get("n4")!.core.status(cluster.now).change;
-    expect(slotsReceived).toBeGreaterThan(slotsDone);
+    expect(slotsDone).toBeGreaterThan(0);
+    expect(slotsReceived).toBe(slotsDone);
     expect(slotsReceived).toBeLessThan(slotsTotal);
   });
 
@@ -254,7 +255,7 @@ describe("NodeCore", () => {
     const cluster = started(NAMES.slice(0, 3));
     const status = () => cluster.nodes.get("n4")!.core.status(cluster.now);
     cluster.kill("n3");
-    cluster.isLost = (_from, to, kind) => to === "n4" && kind === "pulled";
+    cluster.isLost = (_from, to, kind) => to === "n4" && kind === "pulledSlots";
     cluster.start("n4");
 
     cluster.run(4_000);
@@ -389,10 +390,10 @@ describe("NodeCore", () => {
   test("a write survives when two leaving nodes acknowledge it under their leases after being declared dead", () => {
     const { cluster, first, key, isAway, isCut } = aboutToLeave();
     // Delay the ring change by dropping the data that the remaining nodes copy for it.
-    cluster.isLost = (_from, _to, kind) => kind === "pulled";
+    cluster.isLost = (_from, _to, kind) => kind === "pulledSlots";
     for (const name of ["n4", "n5"]) cluster.input(name, { kind: "leave" });
     cluster.run(2);
-    cluster.isLost = (from, to, kind) => isCut(from, to) || kind === "pulled";
+    cluster.isLost = (from, to, kind) => isCut(from, to) || kind === "pulledSlots";
     cluster.run(3_500);
     cluster.isLost = isCut;
     cluster.run(1_100);
@@ -751,7 +752,7 @@ describe("NodeCore", () => {
     const before = first.view.ring!;
     cluster.start("n5");
     while (first.view.ring!.id === before.id) cluster.run(1);
-    cluster.isLost = (_from, _to, kind) => kind === "pulled";
+    cluster.isLost = (_from, _to, kind) => kind === "pulledSlots";
     cluster.events.length = 0;
     cluster.request("n1", { kind: "command", command: "evict", member: "n5" });
 

@@ -59,7 +59,7 @@ describe("a change of the ring", () => {
     expect(cluster.answer(cluster.set(lost[0]!, key, "new"))).toMatchObject({ kind: "written" });
     while (first.view.ring!.id === before.id) cluster.run(1);
     expect(first.view.ring!.id).toBe(joined.id);
-    cluster.isLost = (from_, to_, kind) => missed(from_, to_, kind) || kind === "pulled";
+    cluster.isLost = (from_, to_, kind) => missed(from_, to_, kind) || kind === "pulledSlots";
     cluster.run(20);
     cluster.request("n1", { kind: "command", command: "evict", member: "n5" });
     cluster.run(100);
@@ -79,7 +79,7 @@ describe("a change of the ring", () => {
     const { core, store } = cluster.nodes.get("n2")!;
     const before = core.view.ring!;
     const n4 = () => statusOf(cluster, "n2").members.find(({ id }) => id === "n4")!;
-    cluster.isLost = (_from, to, kind) => to === "n3" && kind === "pulled";
+    cluster.isLost = (_from, to, kind) => to === "n3" && kind === "pulledSlots";
     for (const name of ["n4", "n5"]) cluster.input(name, { kind: "leave" });
     const isWaitedFor = (name: string) =>
       statusOf(cluster, "n3").change.waitingFor.includes(name as MemberId);
@@ -134,7 +134,7 @@ describe("a change of the ring", () => {
     const cluster = started(["n1", "n2", "n3"], over);
     cluster.kill("n3");
     cluster.run(200);
-    cluster.isLost = (_from, to, kind) => to === "n3" && kind === "pulled";
+    cluster.isLost = (_from, to, kind) => to === "n3" && kind === "pulledSlots";
     cluster.start("n3", over);
     cluster.runUntil(() => stateOf(cluster, "n1", "n3") === "warming", 5_000);
     cluster.kill("n3");

@@ -26,7 +26,7 @@ export const COMPARISON_MUTANTS: readonly Control[] = [
       createNode: changingMessages((message) => {
         if (message.kind !== "pull") return message;
         const { listing: _, ...unlisted } = message;
-        return unlisted;
+        return { ...unlisted, digests: message.digests.map(({ sum }) => ({ sum, count: 0 })) };
       }),
     },
     scenario: "old-snapshots",
@@ -46,9 +46,7 @@ export const COMPARISON_MUTANTS: readonly Control[] = [
       isFull: true,
       tombstoneShare: 0,
       createNode: changingMessages((message) =>
-        message.kind === "pulled" && message.differences !== undefined
-          ? { ...message, differences: { ...message.differences, unmatched: new Uint8Array(0) } }
-          : message,
+        message.kind === "pulledSlots" ? { ...message, unmatched: new Uint8Array(0) } : message,
       ),
     },
     scenario: "old-snapshots",

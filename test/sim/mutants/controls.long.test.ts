@@ -43,6 +43,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "returned-heads": 2,
   "forgotten-counts": 5,
   "blind-bulk": 3,
+  "packed-without-tags": 2,
   "no-zone-groups": 3,
   "unforwarded-cutoffs": 10,
   "kept-async-writes": 2,

@@ -20,6 +20,7 @@ import type { ClientFactory, WorldOptions } from "../world/world.ts";
 import { BUDGET_MUTANTS } from "./budget-mutants.ts";
 import { COLLECTION_MUTANTS } from "./collection-mutants.ts";
 import { COMPARISON_MUTANTS } from "./comparison-mutants.ts";
+import { COPY_MUTANTS } from "./copy-mutants.ts";
 import { HEAD_MUTANTS } from "./head-mutants.ts";
 import { INVALIDATION_MUTANTS } from "./invalidation-mutants.ts";
 import { LAYOUT_MUTANTS } from "./layout-mutants.ts";
@@ -74,7 +75,7 @@ class HastyReplica extends WrappedNode {
 /** A broken replica that trusts its snapshot: it claims to be in sync, and copies nothing from the others. */
 class StubbornReplica extends HastyReplica {
   override step(input: Input, now: Now): readonly Effect[] {
-    const isCopy = input.kind === "peer" && input.message.kind === "pulled";
+    const isCopy = input.kind === "peer" && input.message.kind === "pulledSlots";
     return super.step(isCopy ? withoutEntries(input) : input, now);
   }
 }
@@ -93,7 +94,7 @@ class UnpreparedNewcomer extends HastyReplica {
   }
 
   #emptied(input: Input): Input {
-    if (input.kind !== "peer" || input.message.kind !== "pulled") return input;
+    if (input.kind !== "peer" || input.message.kind !== "pulledSlots") return input;
     return this.#preCopies.delete(input.message.id) ? withoutEntries(input) : input;
   }
 }
@@ -109,9 +110,9 @@ class EmptyCopier extends WrappedNode {
 
 /** Removes all entries from a reply to a slot copy request. */
 function withoutEntries(input: Input): Input {
-  if (input.kind !== "peer" || input.message.kind !== "pulled") return input;
+  if (input.kind !== "peer" || input.message.kind !== "pulledSlots") return input;
   const { message } = input;
-  return { ...input, message: { ...message, entries: [] } };
+  return { ...input, message: { ...message, records: new Uint8Array(0) } };
 }
 
 /** A broken Paxos acceptor that grants every ballot above its entry, and does not remember its promises. */
@@ -658,6 +659,7 @@ export const CONTROLS: readonly Control[] = [
   ...BUDGET_MUTANTS,
   ...COLLECTION_MUTANTS,
   ...COMPARISON_MUTANTS,
+  ...COPY_MUTANTS,
   ...HEAD_MUTANTS,
   ...LAYOUT_MUTANTS,
   ...INVALIDATION_MUTANTS,

@@ -5,6 +5,7 @@ import { ZONE_GROUPS } from "../../../src/core/messages/capabilities.ts";
 import { recordsOf } from "../../../src/core/messages/members.ts";
 import type { NodeCoreOptions } from "../../../src/core/options.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
+import { unpackEntries } from "../../../src/core/store/packed-records.ts";
 import { CAPABILITIES } from "../../../src/wire/handshake.ts";
 import type { NodePorts } from "../world/node-process.ts";
 import type { Control } from "./controls.ts";
@@ -34,10 +35,12 @@ class NamesakeIgnorer extends WrappedNode {
 /** Takes a reply in which most slots agree for one in which all do. */
 class BulkSettler extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
-    if (input.kind !== "peer" || input.message.kind !== "pulled") return super.step(input, now);
-    const { entries, entitled, slotsDone } = input.message;
-    if (4 * entries.length > slotsDone || entitled.includes(false)) return super.step(input, now);
-    return super.step({ ...input, message: { ...input.message, entries: [], isSame: entitled } }, now);
+    if (input.kind !== "peer" || input.message.kind !== "pulledSlots") return super.step(input, now);
+    const { records, outcomes } = input.message;
+    const isSupplied = outcomes.every((outcome) => outcome === "sent" || outcome === "same");
+    if (4 * unpackEntries(records).length > outcomes.length || !isSupplied) return super.step(input, now);
+    const agreed = { records: new Uint8Array(0), outcomes: outcomes.map(() => "same" as const) };
+    return super.step({ ...input, message: { ...input.message, ...agreed } }, now);
   }
 }
 

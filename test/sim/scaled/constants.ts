@@ -12,7 +12,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   // More operations than any seed makes. At its real size this table would dominate a run's memory.
   "src/core/options.ts": { OPERATIONS_MAX: 16_384 },
   // Small batches: copying and dropping slots take many rounds, and replies end in the middle of a slot.
-  "src/core/repair/pull-queue.ts": { USUAL_SLOTS_MAX: 24, AWAITED_SLOTS_MAX: 48 },
+  "src/core/repair/copy-pacer.ts": { PULL_SLOTS_MAX: 24 },
   "src/core/repair/slot-copy-job.ts": { ASSIGNED_SLOTS_MAX: 48 },
   "src/core/repair/pull-handler.ts": { ANSWER_ENTRIES_MAX: 5 },
   "src/core/repair/slot-comparison.ts": { USUAL_LISTED_MAX: 12 },

@@ -8,6 +8,7 @@ import { batchedCommits, fullBudget } from "./budget.ts";
 import { calm } from "./calm.ts";
 import { clockOffset, clockOfPair } from "./clocks.ts";
 import { collections, largeCollections } from "./collections.ts";
+import { copiedEntries } from "./copied-entries.ts";
 import { asyncCrash, behind, crash, fullRestart, heldLocks, rollingCrash } from "./crashes.ts";
 import { deaths } from "./deaths.ts";
 import { eviction } from "./eviction.ts";
@@ -82,6 +83,7 @@ export const SCENARIOS: readonly Scenario[] = [
   warmResize,
   warmOneByOne,
   oldSnapshots,
+  copiedEntries,
   endlessLoad,
   ...LATE_SNAPSHOT_SCENARIOS,
   asyncCrash,

@@ -1,6 +1,7 @@
 // Nodes return with snapshots that are behind, and compare their slots entry by entry.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
+import { unpackEntries } from "../../../src/core/store/packed-records.ts";
 import { Invalidators } from "../callers/invalidators.ts";
 import { callAll } from "../callers/load.ts";
 import { findDivergence } from "../checkers/convergence.ts";
@@ -54,8 +55,8 @@ export const oldSnapshots: Scenario = {
     };
     let resent = 0;
     world.onSent = (message) => {
-      if (message.kind === "pulled")
-        resent += message.entries.filter(({ key }) => UNCHANGED.includes(key)).length;
+      if (message.kind === "pulledSlots")
+        resent += unpackEntries(message.records).filter(({ key }) => UNCHANGED.includes(key)).length;
     };
     for (let round = 0; round < 3; round++) {
       world.run(2_500);

@@ -40,6 +40,7 @@ export type BasicStore = Omit<
   | "reportNextRead"
   | "reportNextReads"
   | "fingerprints"
+  | "packAfter"
   | "usedHashes"
   | "applyPurge"
   | "discard"

@@ -14,7 +14,7 @@ export function pullSlot(
   { kind }: { kind: "warmUp" | "antiEntropy" } = { kind: "warmUp" },
 ): SlotCopyJob {
   const copy = new SlotCopyJob(
-    { ...own, isServing: () => false, lags() {}, isDead: () => false, copied() {} },
+    { ...own, isBusy: () => false, lags() {}, isDead: () => false, copied() {} },
     {
       ringId: own.ring.id,
       slots: [slot],
@@ -30,7 +30,7 @@ export function pullSlot(
     const [pull] = own.outbox.take().flatMap((effect) => (effect.kind === "send" ? effect.message : []));
     const reply = answerPull(pull as Pull, source, false);
     copy.pulled(source.view.self, reply, at(4));
-    isListingDue = reply.differences?.unlisted.includes(slot) === true;
+    isListingDue = reply.outcomes[0] === "unlisted";
   }
   return copy;
 }

@@ -9,6 +9,7 @@ import type { Message, PeerMessage } from "../../../src/core/messages/message.ts
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import type { Change, Entry, ValueFormat } from "../../../src/core/messages/values.ts";
+import { packEntries } from "../../../src/core/store/packed-records.ts";
 
 const MAX = Number.MAX_SAFE_INTEGER;
 
@@ -272,6 +273,22 @@ const decidedOperations = fc.array(fc.record({ opClient: count, opSeq: count, at
   maxLength: 20,
 });
 
+const pulledSlots = fc.nat({ max: 20 }).chain((slotsDone) => {
+  const perSlot = { minLength: slotsDone, maxLength: slotsDone };
+  return fc.record({
+    kind: kind("pulledSlots"),
+    id,
+    status: fc.constantFrom("ok", "ring"),
+    outcomes: fc.array(fc.constantFrom("sent", "same", "unlisted", "filling", "absent"), perSlot),
+    floors: fc.array(count, perSlot),
+    cleared: fc.array(count, perSlot),
+    records: fc.array(entryArbitrary, { maxLength: 5 }).map((entries) => packEntries(entries).slice()),
+    unmatched: packedList(6),
+    after: text,
+    isBusy: fc.boolean(),
+  });
+});
+
 /** One arbitrary per kind of message. A kind without one does not compile. */
 export const MESSAGE_ARBITRARIES = {
   get,
@@ -400,6 +417,7 @@ export const MESSAGE_ARBITRARIES = {
   ),
   pullLoaded: question.map((asked) => ({ kind: "pullLoaded", ...asked })),
   pulled,
+  pulledSlots,
   catchUp: fc.record({ kind: kind("catchUp"), id }),
   catchUpReply: fc.record({ kind: kind("catchUpReply"), id, isDrained: fc.boolean(), slots: slots(2_000) }),
   probe: fc.record({ kind: kind("probe"), seq: count, target: memberId, updates }),
@@ -783,6 +801,7 @@ export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(
   all.forwarded,
   all.pull,
   all.pulled,
+  all.pulledSlots,
   all.promise,
   all.promised,
   all.decide,

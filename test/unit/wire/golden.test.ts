@@ -413,7 +413,7 @@ test("the numbers of kinds and error codes do not change", () => {
     "get 1, write 2, scan 3, clear 4, count 5, proxy 48, scanOwned 121, countDatabase 125, command 6, ping 7, got 8, written 9, " +
       "scanned 10, cleared 11, counted 12, commanded 13, failed 14, pong 15, topology 16, topologyUpdate 97, " +
       "read 17, readReply 18, replicate 19, replicated 20, clearReplica 21, " +
-      "clearReplicaReply 22, forward 23, forwarded 24, pull 25, pullNewer 112, pullLoaded 110, pulled 26, catchUp 27, " +
+      "clearReplicaReply 22, forward 23, forwarded 24, pull 25, pullNewer 112, pullLoaded 110, pulled 26, pulledSlots 66, catchUp 27, " +
       "catchUpReply 28, probe 29, ack 30, probeRequest 31, nack 32, gossip 33, sync 34, departed 116, " +
       "redisAddress 37, publish 38, shardPublish 118, shardListeners 119, post 115, relay 117, poll 113, polled 114, listeners 45, listening 46, overloaded 39, trackSlots 40, trackingSlots 41, trackedChanges 42, memoryInfo 122, buildInfo 120, secrets 43, snapshot 111, keepPlace 85, recover 86, place 44, " +
       "claim 50, claimed 51, await 90, queue 92, queued 93, invalidateUpTo 57, awaited 91, follow 80, followed 81, release 53, invalidateAll 54, invalidate 55, pendingCutoff 123, invalidateRules 59, invalidateTags 58, invalidated 56, " +

@@ -2,6 +2,7 @@
 // codec, so that it can check the codec's own validation.
 
 import { ERROR_CODES } from "../../../src/base/errors.ts";
+import { unpackEntries } from "../../../src/core/store/packed-records.ts";
 
 type Check = (value: unknown) => boolean;
 type Shape = Readonly<Record<string, Check>>;
@@ -310,6 +311,17 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     cleared: listOf(count, 1024),
     entitled: listOf(boolean, 1024),
     isSame: listOf(boolean, 1024),
+    after: text,
+    isBusy: boolean,
+  },
+  pulledSlots: {
+    id: uint32,
+    status: among("ok", "ring"),
+    outcomes: listOf(among("sent", "same", "unlisted", "filling", "absent"), 1024),
+    floors: listOf(count, 1024),
+    cleared: listOf(count, 1024),
+    records: (value) => value instanceof Uint8Array && listOf(entry, 4096)(unpackEntries(value)),
+    unmatched: bytes,
     after: text,
     isBusy: boolean,
   },

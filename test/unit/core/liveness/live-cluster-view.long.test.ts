@@ -34,7 +34,7 @@ describe("LiveClusterView", () => {
     cluster.answer(cluster.set("a", "k", "kept"));
     const view = cluster.start("b", { probationMs: 60_000 }).view as LiveClusterView;
     cluster.run(2_000);
-    cluster.isLost = (_from, _to, kind) => kind === "pulled";
+    cluster.isLost = (_from, _to, kind) => kind === "pulledSlots";
 
     cluster.input("a", { kind: "leave" });
     cluster.runUntil(() => view.hasLeft("a" as MemberId));

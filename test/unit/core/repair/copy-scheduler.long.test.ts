@@ -24,8 +24,7 @@ beforeAll(async () => {
 
 type Question = Pull | PullLoaded | PullNewer;
 
-/** @param loadedVersion Given only for a node that restarts from a snapshot */
-function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) {
+function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, keepsSnapshots = false) {
   const nodes = new Map(
     [...MEMBERS, "d"].map((id) => [id, makeFixture(hashes, MEMBERS, { self: id as MemberId })]),
   );
@@ -34,8 +33,8 @@ function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: num
     ...a,
     leftGraceMs: 6_000,
     startedMs,
-    loadedVersion,
-    isServing: () => false,
+    keepsSnapshots,
+    isBusy: () => false,
     lags: () => {},
     isDead: () => false,
     copied: () => {},
@@ -123,36 +122,30 @@ describe("CopyScheduler", () => {
     expect(copyScheduler.deadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test.each(["", "fingerprints"])(
-    "copies only what its snapshot lacks from members that lack '%s'",
-    (lacked) => {
-      const { copyScheduler, slots, ring, view, store, received, node, run, now } = makeScheduler(
-        Number.NEGATIVE_INFINITY,
-        version(10),
-      );
-      const allSupport = (capability: string): boolean => capability !== lacked;
-      Object.assign(view, { allSupport, can: (_: MemberId, capability: string) => allSupport(capability) });
-      const old = Array.from({ length: 50 }, (_, index) => entry({ key: `{k}${index}` }));
-      const news = entry({ key: "{k}new", version: version(20) });
-      const { wallMs } = now();
-      for (const each of old) store.merge(SLOT, each, wallMs);
-      for (const id of ["b", "c"])
-        for (const each of [...old, news]) node(id).store.merge(SLOT, each, wallMs);
-      lose({ slots, ring, view });
+  test("copies only what its snapshot lacks", () => {
+    const { copyScheduler, slots, ring, view, store, received, node, run, now } = makeScheduler(
+      Number.NEGATIVE_INFINITY,
+      true,
+    );
+    const old = Array.from({ length: 50 }, (_, index) => entry({ key: `{k}${index}` }));
+    const news = entry({ key: "{k}new", version: version(20) });
+    const { wallMs } = now();
+    for (const each of old) store.merge(SLOT, each, wallMs);
+    for (const id of ["b", "c"]) for (const each of [...old, news]) node(id).store.merge(SLOT, each, wallMs);
+    lose({ slots, ring, view });
 
-      copyScheduler.restart(undefined, now());
-      run();
+    copyScheduler.restart(undefined, now());
+    run();
 
-      expect(slots.isInSync(SLOT)).toBe(true);
-      expect(store.digest(SLOT)).toEqual(node("b").store.digest(SLOT));
-      expect(received.entriesTotal).toBe(1);
-    },
-  );
+    expect(slots.isInSync(SLOT)).toBe(true);
+    expect(store.digest(SLOT)).toEqual(node("b").store.digest(SLOT));
+    expect(received.entriesTotal).toBe(1);
+  });
 
   test("merges snapshots by newest version when no replica is in sync", () => {
     const { copyScheduler, slots, ring, view, store, node, run, now } = makeScheduler(
       Number.NEGATIVE_INFINITY,
-      version(10),
+      true,
     );
     const { wallMs } = now();
     store.merge(SLOT, entry(), wallMs);

@@ -1,127 +1,79 @@
-// Tests the pacing of a slot copy from one replica: the size of each request, and the pause after its reply.
+// Tests which slots a copy job asks one source for next.
 
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../../src/base/ids.ts";
 import { PullQueue } from "../../../../src/core/repair/pull-queue.ts";
+import { SlotCopy } from "../../../../src/core/repair/slot-copy.ts";
 
-function makeSource(slots: number): PullQueue {
+function makeQueue(slots: readonly number[], ahead: readonly number[] = []) {
   const source = new PullQueue("a" as MemberId);
-  for (let slot = 0; slot < slots; slot++) source.queue(slot as Slot);
-  return source;
+  const copies = new Map(slots.map((slot) => [slot, new SlotCopy(slot as Slot)]));
+  for (const copy of copies.values()) source.queue(copy, ahead.includes(copy.slot));
+  const pull = (count: number): number[] => {
+    const bytes = source.hasDemand ? 0 : 1;
+    const taken = source.take(count);
+    source.inFlight.push({ id: source.inFlight.length, copies: taken, sentMs: 0, bytes });
+    return taken.map(({ slot }) => slot);
+  };
+  return { source, pull, copyOf: (slot: number) => copies.get(slot)! };
 }
 
-function sourceWith(slots: readonly number[], isUrgent?: (slot: Slot) => boolean): PullQueue {
-  const source = new PullQueue("a" as MemberId, isUrgent);
-  for (const slot of slots) source.queue(slot as Slot);
-  return source;
-}
+test("take sorts slots that were queued out of order", () => {
+  const { pull } = makeQueue([8, 3, 4, 1]);
 
-/** Requests slots, and completes the first `slotsDone` after `tookMs`. Returns the number requested. */
-function exchange(
-  source: PullQueue,
-  nowMs: number,
-  { slotsDone = Number.POSITIVE_INFINITY, tookMs = 1 },
-): number {
-  const slots = source.next();
-  const done = Math.min(slotsDone, slots.length);
-  source.answered({ id: 1, slots, sentMs: nowMs - tookMs }, { slotsDone: done }, nowMs);
-  source.taken(done);
-  return slots.length;
-}
-
-describe("PullQueue", () => {
-  test("next makes only the first pull small if replies have room", () => {
-    const source = makeSource(4_000);
-
-    const asked = [1, 2, 3].map((ms) => exchange(source, ms, {}));
-
-    expect(asked).toEqual([4, 256, 256]);
-  });
-
-  test("next asks for twice the slots that a full reply had room for", () => {
-    const source = makeSource(2_000);
-
-    const asked = [1, 2, 3, 4].map((ms) => exchange(source, ms, { slotsDone: 5 }));
-
-    expect(asked).toEqual([4, 256, 10, 10]);
-  });
-
-  test("next still asks for several slots after a reply that held only part of one", () => {
-    const source = makeSource(2_000);
-
-    const asked = [1, 2, 3, 4].map((ms) => exchange(source, ms, ms === 1 ? { slotsDone: 0 } : {}));
-
-    expect(asked).toEqual([4, 4, 8, 16]);
-  });
-
-  test("next sorts slots that were queued out of order", () => {
-    const source = sourceWith([8, 3, 4, 1]);
-
-    expect(source.next()).toEqual([1, 3, 4, 8]);
-    source.taken(2);
-    expect(source.next()).toEqual([4, 8]);
-    expect(source.giveBack()).toEqual([4, 8]);
-  });
-
-  test("next keeps a partly received slot first", () => {
-    const source = sourceWith([5, 7]);
-    expect(source.next()).toEqual([5, 7]);
-    source.after = "key";
-    for (const slot of [6, 2]) source.queue(slot as Slot);
-
-    expect(source.next()).toEqual([5, 6, 7]);
-    source.taken(3);
-    expect(source.next()).toEqual([2]);
-  });
-
-  test("next returns urgent slots first, in a separate pull", () => {
-    const source = sourceWith([2, 9, 1, 5], (slot) => slot === 2 || slot === 9);
-
-    expect(source.next()).toEqual([2, 9]);
-    source.taken(2);
-    expect(source.next()).toEqual([1, 5]);
-  });
-
-  test.each([0, 50])(
-    "answered leaves a round-trip time of %i ms and the target delay out of the pause",
-    (roundTripMs) => {
-      const source = makeSource(100);
-      const pauseOf = (workMs: number) =>
-        source.answered({ id: 1, slots: source.next(), sentMs: 0 }, { slotsDone: 1 }, roundTripMs + workMs);
-
-      expect([0, 9, 13, 50].map(pauseOf)).toEqual([0, 0, 6, 80]);
-    },
-  );
+  expect([pull(3), pull(3)]).toEqual([[3, 4, 8], [1]]);
 });
 
-describe("a slot that a request is waiting for", () => {
-  test("is part of a pull of the usual size if replies have room", () => {
-    const source = makeSource(2_000);
-    exchange(source, 1, {});
+test("take returns the slots that were queued ahead before the others", () => {
+  const { pull } = makeQueue([1, 2, 9, 5], [2, 9]);
 
-    source.promote(1_900 as Slot);
-    const slots = source.next();
+  expect([pull(2), pull(2)].flat()).toEqual([2, 9, 1, 5]);
+});
 
-    expect(slots).toHaveLength(256);
-    expect(slots).toContain(1_900);
-  });
+test("take returns a partly received slot alone", () => {
+  const { pull, copyOf } = makeQueue([7, 5, 6, 2]);
+  copyOf(5).partial = { after: "key", askedMs: 0, newest: 0, keys: undefined, unmatched: [] };
 
-  test("is pulled alone after a full reply, and leaves the pull in flight as it is", () => {
-    const source = makeSource(2_000);
-    const inFlight = { id: 1, slots: source.next(), sentMs: 0 };
-    source.asked = inFlight;
+  expect([pull(2), pull(2), pull(2)]).toEqual([[6, 7], [5], [2]]);
+});
 
-    source.promote(1_500 as Slot);
-    source.answered(inFlight, { slotsDone: 3 }, 1);
-    source.taken(3);
+test("take returns a promoted slot alone, even when no other pull may be sent", () => {
+  const { source, pull, copyOf } = makeQueue([1, 2, 3, 4]);
+  pull(1);
+  pull(1);
 
-    expect(source.next()).toEqual([1_500]);
-    const pulled = inFlight.slots.slice(0, 3);
-    while (source.hasWork) {
-      const slots = source.next();
-      pulled.push(...slots);
-      source.taken(slots.length);
-    }
-    expect(pulled.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 2_000 }, (_, slot) => slot));
-  });
+  source.promote(copyOf(4));
+
+  expect([source.hasWork, source.hasDemand]).toEqual([false, true]);
+  expect(pull(2)).toEqual([4]);
+});
+
+test("take returns other slots while a pull of promoted ones is in flight", () => {
+  const { source, pull, copyOf } = makeQueue([1, 2, 3, 4]);
+  source.promote(copyOf(4));
+  pull(2);
+
+  source.promote(copyOf(3));
+
+  expect([source.hasWork, source.hasDemand]).toEqual([true, false]);
+  expect(pull(5)).toEqual([1, 2]);
+});
+
+test("giveBack returns each slot once, whether it is queued or in flight", () => {
+  const { source, pull, copyOf } = makeQueue([1, 2, 3, 4]);
+  pull(2);
+  for (const slot of [1, 4]) source.promote(copyOf(slot));
+
+  expect(source.giveBack().map(({ slot }) => slot)).toEqual([1, 2, 4, 3]);
+  expect(source.size).toBe(0);
+});
+
+test.each([0, 50])("answered leaves a round-trip time of %i ms out of the delay", (roundTripMs) => {
+  const { source, pull } = makeQueue([1, 2, 3]);
+  const delayOf = (workMs: number): number => {
+    pull(1);
+    return source.answered(source.inFlight[0]!, roundTripMs + workMs);
+  };
+
+  expect([0, 9, 50].map(delayOf)).toEqual([0, 9, 50]);
 });

@@ -4,6 +4,7 @@ import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import { allSlots, type MemberId, type Slot } from "../../../../src/base/ids.ts";
+import { toLegacyReply } from "../../../../src/core/compatibility/legacy-pull-replies.ts";
 import { PURGES } from "../../../../src/core/messages/capabilities.ts";
 import { PULL_ENTRIES_MAX } from "../../../../src/core/messages/limits.ts";
 import type { Pull } from "../../../../src/core/messages/replicas.ts";
@@ -11,6 +12,8 @@ import type { Entry } from "../../../../src/core/messages/values.ts";
 import type { CopyJob } from "../../../../src/core/repair/copy-job.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
 import { SlotCopyJob } from "../../../../src/core/repair/slot-copy-job.ts";
+import { unpackEntries } from "../../../../src/core/store/packed-records.ts";
+import { positionOf } from "../../../../src/core/store/slot-walk.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
 
@@ -22,7 +25,7 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-function makeCopy(over: Partial<CopyJob> = {}) {
+function makeCopy(over: Partial<CopyJob> = {}, isLegacy = false) {
   const nodes = new Map(MEMBERS.map((id) => [id, makeFixture(hashes, MEMBERS, { self: id as MemberId })]));
   const a = nodes.get("a")!;
   const done: [Slot, number][] = [];
@@ -43,7 +46,7 @@ function makeCopy(over: Partial<CopyJob> = {}) {
   const told: [string, string][] = [];
   const lags = (member: MemberId, key: string) => told.push([member, key]);
   const isDead = (copied: Entry) => a.replica.isDead(copied);
-  const copy = new SlotCopyJob({ ...a, isServing: () => false, lags, isDead, copied: () => {} }, job);
+  const copy = new SlotCopyJob({ ...a, isBusy: () => false, lags, isDead, copied: () => {} }, job);
   const pulls: [string, Pull][] = [];
   const queries: [string, string][] = [];
   /** Delivers requests and replies until none are left. Members in `deaf` receive nothing. */
@@ -57,8 +60,9 @@ function makeCopy(over: Partial<CopyJob> = {}) {
         }
         if (message.kind !== "pull") continue;
         pulls.push([to, message]);
-        if (!deaf.includes(to))
-          copy.pulled(to as MemberId, answerPull(message, nodes.get(to)!, false), at(ms));
+        if (deaf.includes(to)) continue;
+        const reply = answerPull(message, { ...nodes.get(to)!, isLegacy }, false);
+        copy.pulled(to as MemberId, isLegacy ? toLegacyReply(reply, message.slots) : reply, at(ms));
       }
     }
   };
@@ -184,6 +188,14 @@ describe("SlotCopyJob", () => {
     expect(pulls.map(([to]) => to)).toEqual(["b", "c"]);
   });
 
+  test("unreceived leaves out a slot that has yet to be compared with its second source", () => {
+    const { copy, advance } = makeCopy();
+
+    advance(10, ["c"]);
+
+    expect([copy.unreceived, copy.remaining]).toEqual([0, 1]);
+  });
+
   test("asks no more sources than needed", () => {
     const { done, pulls, advance } = makeCopy({ needed: () => 1 });
 
@@ -285,24 +297,24 @@ describe("SlotCopyJob", () => {
   test("copies a large slot in several replies, and looks for stale values in several steps", () => {
     const { node, store, done, pulls, advance } = makeCopy({ needed: () => 1 });
     const source = node("b").store;
-    const keys = Array.from({ length: 1_300 }, (_, index) => `{k}${index}`);
+    const keys = Array.from({ length: 9_000 }, (_, index) => `{k}${index}`);
     for (const key of keys) source.merge(SLOT, entry({ key, version: version(1) }), at(1).wallMs);
     source.raiseFloor(SLOT, version(2));
     store.merge(SLOT, entry({ key: "{k}forgotten", version: version(1) }), at(1).wallMs);
 
     advance(10);
     expect(done).toEqual([]);
-    advance(11);
+    for (let ms = 11; ms < 20; ms++) advance(ms);
 
     expect(done).toEqual([[SLOT, 1]]);
     expect(pulls).toHaveLength(3);
-    expect(store.count(SLOT)).toBe(1_300);
+    expect(store.count(SLOT)).toBe(9_000);
     expect(store.digest(SLOT)).toEqual(source.digest(SLOT));
   });
 
   test("advance resumes a large slot after a pull that timed out", () => {
     const { copy, node, outbox, received, store, advance } = makeCopy({ needed: () => 1 });
-    for (let index = 0; index < 900; index++)
+    for (let index = 0; index < 9_000; index++)
       node("b").store.merge(SLOT, entry({ key: `{k}${index}` }), at(1).wallMs);
     copy.advance(at(1));
     copy.pulled("b" as MemberId, answerPull(sent(outbox.take())[0]![1] as Pull, node("b"), true), at(1));
@@ -310,7 +322,7 @@ describe("SlotCopyJob", () => {
 
     for (const ms of [3_000, 4_000]) advance(ms);
 
-    expect([copy.isDone, store.count(SLOT), received.entriesTotal]).toEqual([true, 900, 900]);
+    expect([copy.isDone, store.count(SLOT), received.entriesTotal]).toEqual([true, 9_000, 9_000]);
   });
 
   test("stores copied entries even below the local purge floor", () => {
@@ -358,29 +370,33 @@ describe("SlotCopyJob", () => {
   });
 
   test.each([
-    ["a planned copy", { isPlanned: true }, 16],
-    ["a restore", {}, 16],
+    ["a planned copy", { isPlanned: true }, 36],
+    ["a restore", {}, 36],
     ["copies that agree", { isSame: true }, 36],
-    ["a pre-copy with a source down", { kind: "preCopy" as const, isDown: true }, 16],
+    ["a pre-copy with a source down", { kind: "preCopy" as const, isDown: true }, 36],
     ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
     ["an idle source", { isPlanned: true, isIdle: true }, 0],
   ])("pulled sets the pause after a reply that is 18 ms late for %s", (_, job, pauseMs) => {
-    const slots = [...Array(400).keys()] as Slot[];
+    const slots = [...Array(500).keys()] as Slot[];
     const { copy, node, outbox, usable } = makeCopy({ ...job, slots, needed: () => 1 });
     if (!("isSame" in job)) fill(node("b"));
     if ("isDown" in job) usable.delete("c");
     copy.advance(at(0));
 
-    for (const ms of [1, 20]) {
-      const pull = sent(outbox.take())[0]![1] as Pull;
-      copy.pulled("b" as MemberId, answerPull(pull, node("b"), !("isIdle" in job)), at(ms));
+    for (const [index, [, pull]] of sent(outbox.take()).entries()) {
+      outbox.take();
+      copy.pulled(
+        "b" as MemberId,
+        answerPull(pull as Pull, node("b"), !("isIdle" in job)),
+        at(index * 18 + 2),
+      );
     }
 
     const isSent = sent(outbox.take()).length > 0;
     expect(isSent ? 0 : copy.deadline() - at(20).monoMs).toBe(pauseMs);
   });
 
-  test("advance compares 256 slots in a pull, and fetches the one entry that only the second source has", () => {
+  test("advance compares hundreds of slots in a pull, and fetches the one entry that only the second source has", () => {
     const { copy, node, store, pulls, advance } = makeCopy({ slots: allSlots() });
     node("c").store.merge(SLOT, entry({ version: version(2) }), at(1).wallMs);
     for (let ms = 0; ms < 32; ms++) copy.pump(at(ms));
@@ -389,7 +405,7 @@ describe("SlotCopyJob", () => {
 
     expect(copy.isDone).toBe(true);
     expect(store.peek(SLOT, "k")?.version).toBe(version(2));
-    expect(pulls.length).toBe(2 * (1 + allSlots().length / 256));
+    expect(pulls.length).toBeLessThan((2 * allSlots().length) / 512);
   });
 
   test("advance passes a lost source's slots on in several steps", () => {
@@ -406,53 +422,99 @@ describe("SlotCopyJob", () => {
     expect(needed.mock.calls.length).toBe(allSlots().length);
   });
 
-  test("pulled pauses all sources of a pre-copy after a late reply, and then asks only one", () => {
+  test("pulled pauses all sources after a late reply from a busy one", () => {
     const lists = [..."bc"].map((id) => [id as MemberId]);
-    const slots = [...Array(400).keys()] as Slot[];
-    const { copy, node, outbox } = makeCopy({
-      kind: "preCopy" as const,
-      slots,
-      candidates: (slot) => lists[slot % 2]!,
-    });
-    for (const id of "bc") fill(node(id));
+    const slots = [...Array(500).keys()] as Slot[];
+    const { copy, node, outbox } = makeCopy({ slots, candidates: (slot) => lists[slot % 2]! });
     copy.advance(at(0));
+    const [first, other, second] = sent(outbox.take());
+    const answer = ([to, pull]: typeof first & {}, ms: number) =>
+      copy.pulled(to as MemberId, answerPull(pull as Pull, node(to), to === "b"), at(ms));
+    answer(first!, 2);
+    outbox.take();
 
-    for (const ms of [1, 20])
-      for (const [to, pull] of sent(outbox.take()))
-        copy.pulled(to as MemberId, answerPull(pull as Pull, node(to), true), at(ms));
+    answer(second!, 20);
+    answer(other!, 20);
 
     expect(sent(outbox.take())).toEqual([]);
-    expect(copy.deadline()).toBe(at(36).monoMs);
-    copy.pump(at(36));
-    expect(sent(outbox.take()).map(([to]) => to)).toHaveLength(1);
+    expect(copy.deadline()).toBe(at(56).monoMs);
   });
 
   test.each([
-    [3, 256, { isPlanned: false }],
-    [3, 256, { isPlanned: true }],
-    [3, 256, { kind: "preCopy" as const }],
-  ])(
-    "pulled keeps %i pulls of %i slots in flight when sources serve clients and answer promptly, with %j",
-    (pulls, size, job) => {
-      const lists = [..."bcdefg"].map((id) => [id as MemberId]);
-      const slots = [...Array(2_000).keys()] as Slot[];
-      const { copy, node, outbox, usable } = makeCopy({
-        slots,
-        ...job,
-        candidates: (slot) => lists[slot % 6]!,
-      });
-      for (const id of lists.flat()) usable.add(id);
-      fill(node("b"));
-      for (let ms = 0; ms < 4; ms++) copy.advance(at(ms));
+    [1, "bb"],
+    [6, "bcd"],
+  ])("advance with %i sources sends its first pulls to %s", (count, asked) => {
+    const lists = [..."bcdefg"].map((id) => [id as MemberId]);
+    const slots = [...Array(500).keys()] as Slot[];
+    const { copy, outbox, usable } = makeCopy({ slots, candidates: (slot) => lists[slot % count]! });
+    for (const id of lists.flat()) usable.add(id);
 
-      for (const [to, pull] of sent(outbox.take()))
-        copy.pulled(to as MemberId, answerPull(pull as Pull, node("b"), true), at(4));
+    copy.advance(at(0));
 
-      expect(sent(outbox.take()).map(([, pull]) => (pull as Pull).slots.length)).toEqual(
-        Array(pulls).fill(size),
-      );
-    },
-  );
+    expect(sent(outbox.take()).map(([to]) => to)).toEqual([...asked]);
+  });
+
+  test.each([
+    ["packed-copies", true],
+    ["nothing", false],
+  ])("advance sends an empty listing to a source that lacks %s: %s", (lacked, hasListing) => {
+    const { view, pulls, advance } = makeCopy();
+    Object.assign(view, { can: (_: MemberId, capability: string) => capability !== lacked });
+
+    advance(10);
+
+    expect(pulls[0]![1].listing !== undefined).toBe(hasListing);
+  });
+
+  test.each([false, true])("pulled copies every kind of entry, in the replies of 0.9.0: %s", (isLegacy) => {
+    const { node, store, advance } = makeCopy({ needed: () => 1 }, isLegacy);
+    forget(node("a"));
+    const source = node("b").store;
+    const kinds = [
+      { expiresAt: at(60_000).wallMs },
+      { expiresAt: at(5).wallMs },
+      { value: undefined },
+      { value: new Uint8Array(0) },
+      { value: new Uint8Array(300_000).fill(7) },
+      { key: "{k}ü€😀" },
+      { opClient: 2 ** 52, opSeq: 2 ** 52, opAttempt: 2 ** 31 },
+    ];
+    for (const [index, kind] of kinds.entries())
+      source.merge(SLOT, entry({ key: `{k}${index}`, ...kind }), at(1).wallMs);
+    const idle = vi.fn();
+    store.listen({ purged() {}, used() {}, idle });
+
+    advance(10);
+
+    source.sweep(at(10).wallMs, 1_000);
+    const start = positionOf(store, "");
+    expect([...store.heads(SLOT, start)].map(({ format: _, ...head }) => head)).toEqual(
+      [...source.heads(SLOT, start)].map(({ format: _, ...head }) => head),
+    );
+    expect(store.peek(SLOT, "{k}4")).toEqual(source.peek(SLOT, "{k}4"));
+    expect(idle).not.toHaveBeenCalled();
+  });
+
+  test("pulled stores a tombstone for a value that only the source knows to be invalidated", () => {
+    const { node, store, advance } = makeCopy({ needed: () => 1 });
+    node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    node("b").store.invalidate({ tags: [], prefixes: [["k", version(2)]], taggedVersion: 0 });
+
+    advance(10);
+
+    expect(store.peek(SLOT, "k")).toMatchObject({ value: undefined });
+  });
+
+  test("pulled stores no new key below a promise, and leaves its slot unfinished", () => {
+    const { node, store, promises, copy, advance } = makeCopy({ needed: () => 1 });
+    forget(node("a"));
+    node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    promises.make(SLOT, "k", { version: version(2), origin: 1 }, at(1).monoMs);
+
+    advance(10);
+
+    expect([store.peek(SLOT, "k"), copy.hasCopied(SLOT, "b" as MemberId)]).toEqual([undefined, false]);
+  });
 
   test.each([
     [1, false],
@@ -497,25 +559,28 @@ test.each([
   [256, 1],
   [600, 1],
   [40, 100_000],
-])("answerPull keeps a hurried reply within its limits for slots of %i values of %i bytes", (count, size) => {
-  const source = makeFixture(hashes);
-  const slots = [1, 2, 3] as Slot[];
-  const value = new Uint8Array(size);
-  for (const slot of slots)
-    for (let index = 0; index < count; index++)
-      source.store.merge(slot, entry({ key: `${slot}:${index}`, value }), at(1).wallMs);
-  const pull = {
-    kind: "pull",
-    id: 1,
-    ringId: source.ring.id,
-    isRehearsal: true,
-    slots,
-    digests: [],
-    after: "",
-  } as const;
+])(
+  "answerPull keeps a reply to 0.9.0 within its limits for slots of %i values of %i bytes",
+  (count, size) => {
+    const source = makeFixture(hashes);
+    const slots = [1, 2, 3] as Slot[];
+    const value = new Uint8Array(size);
+    for (const slot of slots)
+      for (let index = 0; index < count; index++)
+        source.store.merge(slot, entry({ key: `${slot}:${index}`, value }), at(1).wallMs);
+    const pull = {
+      kind: "pull",
+      id: 1,
+      ringId: source.ring.id,
+      isRehearsal: true,
+      slots,
+      digests: [],
+      after: "",
+    } as const;
 
-  const { entries } = answerPull(pull, { ...source, isHurried: true }, true);
+    const entries = unpackEntries(answerPull(pull, { ...source, isLegacy: true }, true).records);
 
-  expect(entries.length).toBeGreaterThan(0);
-  expect(entries.length).toBeLessThanOrEqual(Math.min(PULL_ENTRIES_MAX, 2 ** 20 / size));
-});
+    expect(entries.length).toBeGreaterThan(0);
+    expect(entries.length).toBeLessThanOrEqual(Math.min(PULL_ENTRIES_MAX, 2 ** 20 / size));
+  },
+);

@@ -3,9 +3,11 @@
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import { PULL_ENTRIES_MAX } from "../../../../src/core/messages/limits.ts";
 import { hashCursor } from "../../../../src/core/read/hash-cursor.ts";
 import { SCAN_HEADS_MAX, scanSlots } from "../../../../src/core/read/key-scan.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
+import { unpackEntries } from "../../../../src/core/store/packed-records.ts";
 import { RecordTable } from "../../../../src/core/store/record-table.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
 import { positionOf, SlotWalk, STEP_ENTRIES_MAX } from "../../../../src/core/store/slot-walk.ts";
@@ -35,8 +37,8 @@ function storeOf(keys: readonly string[], used: Hashes = hashes): SegmentStore {
 }
 
 /** Calls `step` until it returns true, and checks how many keys of `large` it reads. */
-function expectLinear(stepMax: number, step: () => boolean): void {
-  const keyOf = vi.spyOn(RecordTable.prototype, "keyOf");
+function expectLinear(stepMax: number, step: () => boolean, read: "keyOf" | "showPacked" = "keyOf"): void {
+  const keyOf = vi.spyOn(RecordTable.prototype, read);
   let total = 0;
   for (let isDone = false; !isDone; keyOf.mockClear()) {
     isDone = step();
@@ -94,7 +96,7 @@ test("usedHashes divides the use counts of a slot at a position", () => {
 test.each([
   ["all", 0, KEYS.length],
   ["none", version(1), 0],
-])("answerPull reads each key of a large slot once when %s are wanted", (_, since, count) => {
+])("answerPull visits each entry of a large slot once when %s are wanted", (_, since, count) => {
   const parts = { ...makeFixture(hashes), store: large };
   const pull = {
     kind: "pullNewer",
@@ -107,12 +109,16 @@ test.each([
   const keys = new Set<string>();
   let after = "";
 
-  expectLinear(2 * STEP_ENTRIES_MAX, () => {
-    const reply = answerPull({ ...pull, after }, parts, true);
-    for (const { key } of reply.entries) keys.add(key);
-    after = reply.after;
-    return reply.slotsDone === 1;
-  });
+  expectLinear(
+    PULL_ENTRIES_MAX,
+    () => {
+      const reply = answerPull({ ...pull, after }, { ...parts, isLegacy: true }, true);
+      for (const { key } of unpackEntries(reply.records)) keys.add(key);
+      after = reply.after;
+      return reply.outcomes.length === 1;
+    },
+    "showPacked",
+  );
 
   expect(keys.size).toBe(count);
 });

@@ -1,0 +1,90 @@
+// Paces a copy job with one window of bytes and one share of time.
+//
+// - The *window* limits the bytes that the pulls in flight are expected to bring. It is delay-based, as in
+//   LEDBAT (RFC 6817). A source's fastest reply gives the round-trip time, and whatever a reply took beyond
+//   that was work or queueing. The window shrinks while that delay is above a target, and otherwise grows. So
+//   a call waits about as long behind a copy on any link or machine, and distance does not slow the copy.
+// - While clients wait at either node (`node/admission-control.ts`), the job takes only a *share* of the
+//   time: it pauses after each reply, for a multiple of the delay.
+//
+// Slots whose copies agree cost a digest each, so one pull settles hundreds. One digest for a range of slots
+// would be smaller, but under load most ranges have a write in flight.
+
+import { invariant } from "../../base/invariants.ts";
+import { SLOTS_MAX } from "../messages/limits.ts";
+
+/** A window has room for this many full pulls: one is answered, one travels and one is stored. */
+const PULLS_PER_WINDOW = 3;
+/** A smaller window would spend most of its time on round trips. A larger one would overfill replies. */
+const WINDOW_BYTES_MIN = 192 * 1024;
+const WINDOW_BYTES_MAX = 1_280 * 1024;
+/** A pull counts as at least this share of the window, because its slots may be larger than expected. */
+const PULL_SHARE_MIN = 1 / 16;
+/** Comparing a slot takes about as long as copying this many bytes. */
+const SLOT_BYTES = 512;
+const PULL_SLOTS_MAX = SLOTS_MAX;
+/** The first pulls are small, to measure the round-trip time and the size of slots. */
+const FIRST_SLOTS = 4;
+const TARGET_DELAY_MS = 20;
+/** The pause as a multiple of the delay, which leaves a busy node two thirds of its time. */
+const PAUSE_PER_DELAY = 2;
+/** A longer pause would answer a stall rather than load. */
+const PAUSE_MS_MAX = 100;
+
+export interface PacedReply {
+  /** The size of its records, and the number of slots that it completes. */
+  readonly bytes: number;
+  readonly slots: number;
+  /** How much longer it took than the source's fastest reply. */
+  readonly delayMs: number;
+  /** Whether the job must leave time to clients. */
+  readonly yields: boolean;
+}
+
+export class CopyPacer {
+  #windowBytes = WINDOW_BYTES_MIN;
+  #inFlightBytes = 0;
+  /** The expected size of a slot, from the last reply. */
+  #slotBytes = WINDOW_BYTES_MIN / PULLS_PER_WINDOW / FIRST_SLOTS;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  /** When the next pull may be sent (monotonic ms); `Infinity` while the window is full. */
+  get nextMs(): number {
+    const isFull = this.#inFlightBytes >= this.#windowBytes * (1 - 0.5 / PULLS_PER_WINDOW);
+    return isFull ? Number.POSITIVE_INFINITY : this.#pausedUntilMs;
+  }
+
+  /** How many slots the next pull should ask for. */
+  get slotsWanted(): number {
+    const slots = Math.floor(this.#windowBytes / PULLS_PER_WINDOW / this.#slotBytes);
+    return Math.max(1, Math.min(PULL_SLOTS_MAX, slots));
+  }
+
+  /** Takes room in the window for a pull. Returns the bytes to {@link release} when the pull ends. */
+  reserve(slots: number): number {
+    const bytes = Math.ceil(Math.max(slots * this.#slotBytes, this.#windowBytes * PULL_SHARE_MIN));
+    this.#inFlightBytes += bytes;
+    return bytes;
+  }
+
+  release(bytes: number): void {
+    this.#inFlightBytes -= bytes;
+    invariant(this.#inFlightBytes >= 0, "a pull leaves the window once");
+  }
+
+  answered({ bytes, slots, delayMs, yields }: PacedReply, nowMs: number): void {
+    // One empty slot says little about the next, so the estimate falls gradually unless many were small.
+    const seen = SLOT_BYTES + bytes / Math.max(1, slots);
+    this.#slotBytes = Math.max(seen, this.#slotBytes / (1 + slots));
+    // Each of a window's replies reports the same delay, so each makes only a part of the change.
+    const change = Math.max(0.5, Math.min(2, TARGET_DELAY_MS / delayMs)) ** (1 / PULLS_PER_WINDOW);
+    this.#windowBytes = Math.max(WINDOW_BYTES_MIN, Math.min(WINDOW_BYTES_MAX, this.#windowBytes * change));
+    // Timers round up to whole milliseconds.
+    const pauseMs = yields ? Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * delayMs)) : 0;
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + pauseMs);
+  }
+
+  timedOut(): void {
+    this.#windowBytes = WINDOW_BYTES_MIN;
+  }
+}

@@ -1,0 +1,190 @@
+// The entries of a copied slot as one byte array. They go from the source's segments to the receiver's
+// without a string, buffer or object for each. The little-endian layout is part of `pulledSlots`:
+//
+//   version 8, origin 4, opAttempt 4, expiresAt 8, opClient 8, opSeq 8,
+//   value length 4, key length 2, slot and format 2, key, value
+
+import { slotOfKey, slotOfPacked } from "../../base/hashing/hash.ts";
+import type { Slot } from "../../base/ids.ts";
+import type { Entry, ValueFormat } from "../messages/values.ts";
+import { copyKey, copyValue, PackedEntry } from "./packed-entry.ts";
+import { readUtf8, utf8Length, writeUtf8 } from "./utf8.ts";
+
+export const RECORD_HEADER_BYTES = 48;
+const NO_VALUE = 0xffff_ffff;
+/** Most replies hold a few entries, so only a writer that outgrows this takes its expected size. */
+const FIRST_BYTES = 4 * 1024;
+
+type Stamp = Omit<Entry, "key" | "value">;
+
+/** Appends records to a growing buffer. */
+export class RecordWriter {
+  length = 0;
+  readonly #expectedBytes: number;
+  #bytes = new Uint8Array(0);
+  #view = new DataView(this.#bytes.buffer);
+
+  constructor(expectedBytes = 0) {
+    this.#expectedBytes = expectedBytes;
+  }
+
+  get bytes(): Uint8Array {
+    return this.#bytes.subarray(0, this.length);
+  }
+
+  packed(slot: Slot, entry: PackedEntry): void {
+    const at = this.#header(slot, entry, entry.keyBytes, entry.valueBytes);
+    copyKey(entry, this.#view, at);
+    copyValue(entry, this.#view, at + entry.keyBytes);
+  }
+
+  entry(slot: Slot, entry: Entry): void {
+    const keyBytes = utf8Length(entry.key);
+    const words = new Int32Array((keyBytes + 3) >> 2);
+    writeUtf8(entry.key, words);
+    const at = this.#header(slot, entry, keyBytes, entry.value?.length);
+    for (let index = 0; index < keyBytes; index++)
+      this.#bytes[at + index] = words[index >> 2]! >>> ((index & 3) * 8);
+    if (entry.value !== undefined) this.#bytes.set(entry.value, at + keyBytes);
+  }
+
+  /** Makes room for a record and writes its header. Returns the offset of its key. */
+  #header(slot: Slot, stamp: Stamp, keyBytes: number, valueBytes: number | undefined): number {
+    const at = this.length;
+    const end = at + RECORD_HEADER_BYTES + keyBytes + (valueBytes ?? 0);
+    if (end > this.#bytes.length) this.#grow(end);
+    const view = this.#view;
+    view.setFloat64(at, stamp.version, true);
+    view.setUint32(at + 8, stamp.origin, true);
+    view.setUint32(at + 12, stamp.opAttempt, true);
+    view.setFloat64(at + 16, stamp.expiresAt, true);
+    view.setFloat64(at + 24, stamp.opClient, true);
+    view.setFloat64(at + 32, stamp.opSeq, true);
+    view.setUint32(at + 40, valueBytes ?? NO_VALUE, true);
+    view.setUint16(at + 44, keyBytes, true);
+    view.setUint16(at + 46, (slot << 2) | stamp.format, true);
+    this.length = end;
+    return at + RECORD_HEADER_BYTES;
+  }
+
+  #grow(bytes: number): void {
+    const usual = bytes <= FIRST_BYTES ? FIRST_BYTES : Math.max(this.#expectedBytes, 2 * this.length);
+    const grown = new Uint8Array(Math.max(bytes, usual));
+    grown.set(this.bytes);
+    this.#bytes = grown;
+    this.#view = new DataView(grown.buffer);
+  }
+}
+
+/** A cursor over records. Call {@link next} before each. */
+export class RecordReader {
+  /** The current record. The object is reused. */
+  readonly packed = new PackedEntry();
+  slot = 0 as Slot;
+  readonly #bytes: Uint8Array;
+  #at = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+    this.packed.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  }
+
+  /** Whether all bytes were read. After {@link next} has returned false, the rest is a truncated record. */
+  get isAtEnd(): boolean {
+    return this.#at === this.#bytes.length;
+  }
+
+  /** The current record as an entry, whose value is a view of the bytes. */
+  get entry(): Entry {
+    const { version, origin, expiresAt, format, opClient, opSeq, opAttempt, valueAt, valueBytes } =
+      this.packed;
+    const key = keyOfPacked(this.packed);
+    const value = valueBytes === undefined ? undefined : this.#bytes.subarray(valueAt, valueAt + valueBytes);
+    return { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
+  }
+
+  /** Whether the current record's key is UTF-8 of the declared length, and belongs to the declared slot. */
+  get hasValidKey(): boolean {
+    const { view, keyAt, keyBytes } = this.packed;
+    const plainSlot = slotOfPacked(view, keyAt, keyBytes);
+    if (plainSlot !== undefined) return plainSlot === this.slot;
+    const key = keyOfPacked(this.packed);
+    return utf8Length(key) === keyBytes && slotOfKey(key) === this.slot;
+  }
+
+  /** Moves to the next record. Returns false if there is no whole one. */
+  next(): boolean {
+    const { packed } = this;
+    const { view } = packed;
+    const at = this.#at;
+    if (at + RECORD_HEADER_BYTES > this.#bytes.length) return false;
+    const valueBytes = view.getUint32(at + 40, true);
+    const slotAndFormat = view.getUint16(at + 46, true);
+    packed.version = view.getFloat64(at, true);
+    packed.origin = view.getUint32(at + 8, true);
+    packed.opAttempt = view.getUint32(at + 12, true);
+    packed.expiresAt = view.getFloat64(at + 16, true);
+    packed.opClient = view.getFloat64(at + 24, true);
+    packed.opSeq = view.getFloat64(at + 32, true);
+    packed.format = (slotAndFormat & 3) as ValueFormat; // two bits: 0 to 3
+    packed.keyAt = at + RECORD_HEADER_BYTES;
+    packed.keyBytes = view.getUint16(at + 44, true);
+    packed.valueAt = packed.keyAt + packed.keyBytes;
+    packed.valueBytes = valueBytes === NO_VALUE ? undefined : valueBytes;
+    this.slot = (slotAndFormat >> 2) as Slot;
+    const end = packed.valueAt + (packed.valueBytes ?? 0);
+    if (end <= this.#bytes.length) this.#at = end;
+    return end <= this.#bytes.length;
+  }
+}
+
+/** Consecutive records of one slot. */
+export interface SlotRecords {
+  readonly slot: Slot;
+  readonly count: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Divides valid records by slot, in their order. */
+export function recordsBySlot(bytes: Uint8Array): SlotRecords[] {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const runs: SlotRecords[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const start = at;
+    const slot = (view.getUint16(at + 46, true) >> 2) as Slot;
+    let count = 0;
+    for (; at < bytes.length && view.getUint16(at + 46, true) >> 2 === slot; count++) {
+      const valueBytes = view.getUint32(at + 40, true);
+      at += RECORD_HEADER_BYTES + view.getUint16(at + 44, true) + (valueBytes === NO_VALUE ? 0 : valueBytes);
+    }
+    runs.push({ slot, count, bytes: bytes.subarray(start, at) });
+  }
+  return runs;
+}
+
+export function packEntries(entries: readonly Entry[]): Uint8Array {
+  const writer = new RecordWriter();
+  for (const entry of entries) writer.entry(slotOfKey(entry.key), entry);
+  return writer.bytes;
+}
+
+/** Decodes the records, or only those that are `isWanted`. The values are views of `bytes`. */
+export function unpackEntries(bytes: Uint8Array, isWanted?: (entry: PackedEntry) => boolean): Entry[] {
+  const entries: Entry[] = [];
+  for (const reader = new RecordReader(bytes); reader.next(); )
+    if (isWanted?.(reader.packed) ?? true) entries.push(reader.entry);
+  return entries;
+}
+
+function keyOfPacked({ view, keyAt, keyBytes }: PackedEntry): string {
+  const units = new Array<number>(keyBytes);
+  let bits = 0;
+  for (let index = 0; index < keyBytes; index++) {
+    units[index] = view.getUint8(keyAt + index);
+    bits |= units[index]!;
+  }
+  if (bits < 0x80) return String.fromCharCode.apply(null, units);
+  const words = new Int32Array((keyBytes + 3) >> 2);
+  for (let index = 0; index < keyBytes; index++) words[index >> 2]! |= units[index]! << ((index & 3) * 8);
+  return readUtf8(words, 0, keyBytes);
+}
