@@ -13,8 +13,8 @@ x-node: &node
   restart: unless-stopped
   # Time to hand over keys and to write the final snapshot.
   stop_grace_period: 1m
-  # RINGHOLD_MEMORY plus 192 MiB of process overhead.
-  mem_limit: 448m
+  # RINGHOLD_MEMORY plus 320 MiB of process overhead.
+  mem_limit: 576m
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -60,9 +60,9 @@ spec:
             preStop:
               sleep: { seconds: 5 }
           resources:
-            # RINGHOLD_MEMORY, 192 MiB of overhead for the node, and 320 MiB for the application.
-            requests: { cpu: 500m, memory: 768Mi }
-            limits: { memory: 768Mi }
+            # RINGHOLD_MEMORY, 320 MiB of overhead for the node, and 320 MiB for the application.
+            requests: { cpu: 500m, memory: 896Mi }
+            limits: { memory: 896Mi }
           # The application listens after createCache() has waited for its node to join, so this probe paces a
           # rollout. It does not ask the node: an outage of the cache must not take the application out of service.
           readinessProbe:

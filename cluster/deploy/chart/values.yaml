@@ -7,7 +7,7 @@ image:
 
 # The number of nodes. With three or more, the crash of one fails no call.
 nodes: 3
-# Memory for entries on each node. The container gets 192 MiB more.
+# Memory for entries on each node. The container gets 320 MiB more.
 memoryMiB: 1024
 # The CPU request of each node. A node uses at most one core, and has no CPU limit.
 cpu: "1"

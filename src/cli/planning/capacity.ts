@@ -52,7 +52,7 @@ const CORE_SHARE_MAX = 0.6;
 const MEMORY_SPARE = 1.15;
 const MEMORY_STEP = 64 * 1024 * 1024;
 /** Memory that a node process needs in addition to its store; see docs/operations.md. */
-const PROCESS_BYTES = 192 * 1024 * 1024;
+const PROCESS_BYTES = 320 * 1024 * 1024;
 /** Hash index memory per entry: an 8-byte bucket in a table that is two thirds full. */
 const INDEX_BYTES = 12;
 /**

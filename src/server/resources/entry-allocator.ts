@@ -11,7 +11,10 @@ const SPARE_BYTES = 64 * 2 ** 20;
 /** Minimum interval between low-memory warnings. Without it, the store's retries would log every second. */
 const WARN_INTERVAL_MS = 10 * 60_000;
 
-/** Memory that a node needs on top of its `memory` option: 128 MiB for the process, plus `SPARE_BYTES`. */
+/**
+ * The least that a node needs on top of its `memory` option: 128 MiB for a quiet process, plus `SPARE_BYTES`.
+ * The manual recommends more, for a busy node whose heap V8 lets grow.
+ */
 const OVERHEAD_BYTES = 128 * 2 ** 20 + SPARE_BYTES;
 
 /** Warns when a system memory limit is too low for the node's `memory` option. */

@@ -36,13 +36,14 @@ test.each(["alerts.yaml", "grafana.json"])("%s asks only for metrics that there 
   ).toEqual([]);
 });
 
-test("Containers have 192 MiB more than what their nodes keep", () => {
+test("Containers have the 320 MiB beyond --memory that the manual recommends", () => {
   const spare = (budget: string, limit: string) => parseBytes(limit)! - parseBytes(budget)!;
   const [, whole = "", entries = ""] =
     /mem_limit: (\w+)[\s\S]*RINGHOLD_MEMORY: (\w+)/.exec(read("compose.yaml")) ?? [];
 
-  expect(spare(entries, `${whole}b`)).toBe(192 * 2 ** 20);
-  expect(read(STATEFUL_SET)).toContain("add .Values.memoryMiB 192");
+  expect(spare(entries, `${whole}b`)).toBe(320 * 2 ** 20);
+  expect(read(STATEFUL_SET)).toContain("add .Values.memoryMiB 320");
+  expect(read("../../docs/operations.md")).toContain("Give the process 320 MiB more");
 });
 
 test("The chart and its instructions name one version, which is not behind the package's", () => {

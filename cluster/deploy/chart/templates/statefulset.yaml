@@ -1,6 +1,6 @@
 {{- $name := include "ringhold.name" . }}
 {{- $repository := required "Set image.repository to the repository of your Ringhold image" .Values.image.repository }}
-{{- $memory := printf "%dMi" (add .Values.memoryMiB 192) }}
+{{- $memory := printf "%dMi" (add .Values.memoryMiB 320) }}
 {{- $env := .Values.env | default dict }}
 {{- $hasRepeatedEnv := include "ringhold.hasRepeatedEnv" . }}
 apiVersion: apps/v1
