@@ -1,7 +1,7 @@
 // Gray failure: one node answers heartbeats but serves requests badly. It is never declared dead, so clients
 // must route around it. The scenario measures the effect on callers.
 
-import { CongestionWindow } from "../../../src/client/core/flow-control/congestion-window.ts";
+import { SHARE } from "../../../src/client/core/flow-control/congestion-window.ts";
 import { finish } from "../checkers/judge.ts";
 import { Violation } from "../checkers/violation.ts";
 import type { Scenario } from "../runner/run-seed.ts";
@@ -60,8 +60,8 @@ function checkCallers(world: World, fromMs: number): void {
   const p99Ms = times[Math.floor(times.length * 0.99)] ?? 0;
   const failed = operations.filter(({ type }) => type !== "ok").length;
   world.trace("scenario", () => `${operations.length} calls, ${failed} failed, p99 ${Math.round(p99Ms)} ms`);
-  // The scaled-down build allows two calls in flight per connection, so an extra 50 ms makes calls queue.
-  const isQueueing = world.seed % FAULTS.length === 0 && new CongestionWindow().size <= 2;
+  // The scaled-down build allows few calls in flight per connection, so an extra 50 ms makes calls queue.
+  const isQueueing = world.seed % FAULTS.length === 0 && SHARE <= 2;
   if (p99Ms > P99_MS_MAX && !isQueueing)
     throw new Violation("availability", `p99 of ${Math.round(p99Ms)} ms`);
   if (failed > FAILED_SHARE_MAX * operations.length)
