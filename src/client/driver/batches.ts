@@ -22,7 +22,8 @@ const BLOCKED_SHARE = 1 / 4;
 interface StartedBatch {
   readonly callId: number;
   readonly count: number;
-  readonly startMs: number;
+  /** From when the batch counts as blocked. */
+  blockedMs: number;
   readonly timeoutMs: number;
 }
 
@@ -49,6 +50,8 @@ export class Batches {
   readonly #increments: IncrementCoalescer;
   #readBatch: ReadBatch | undefined;
   readonly #startedInTurn: StartedBatch[] = [];
+  /** The earliest `blockedMs` among them. */
+  #blockedMs = Number.POSITIVE_INFINITY;
 
   constructor(ports: BatchesPorts) {
     this.#runner = ports.runner;
@@ -90,22 +93,45 @@ export class Batches {
     const { get, timeoutMs, keys, waiters } = batch;
     const deadlineMs = now.monoMs + timeoutMs;
     const callId = this.enterGets({ keys, get, deadlineMs, priority: "single" }, waiters, now);
-    const started = { callId, count: keys.length, startMs: now.monoMs, timeoutMs };
+    const started = {
+      callId,
+      count: keys.length,
+      blockedMs: now.monoMs + BLOCKED_SHARE * timeoutMs,
+      timeoutMs,
+    };
+    this.#blockedMs = Math.min(this.#blockedMs, started.blockedMs);
     if (this.#startedInTurn.push(started) === 1) setImmediate(this.#onTurnEnd);
   };
 
   readonly #onTurnEnd = (): void => {
+    this.restartBlocked();
+    this.#startedInTurn.length = 0;
+    this.#blockedMs = Number.POSITIVE_INFINITY;
+  };
+
+  /**
+   * Restarts the timeouts of the reads that this turn has held up. Call it before a reply is handled, because
+   * a reply can arrive before the turn ends, and then makes queued reads leave their queue.
+   */
+  restartBlocked(): void {
+    if (this.#startedInTurn.length === 0) return;
     const { monoMs } = readNow();
+    if (monoMs < this.#blockedMs) return;
+    this.#blockedMs = Number.POSITIVE_INFINITY;
     const blocked = new Map<number, number[]>();
-    for (const { callId, count, startMs, timeoutMs } of this.#startedInTurn.splice(0)) {
-      if (monoMs - startMs < BLOCKED_SHARE * timeoutMs) continue;
-      const callIds = blocked.get(timeoutMs) ?? [];
-      for (let index = 0; index < count; index++) callIds.push(callId + index);
-      blocked.set(timeoutMs, callIds);
+    for (const batch of this.#startedInTurn) {
+      const { callId, count, timeoutMs } = batch;
+      if (monoMs >= batch.blockedMs) {
+        batch.blockedMs = monoMs + BLOCKED_SHARE * timeoutMs;
+        const callIds = blocked.get(timeoutMs) ?? [];
+        for (let index = 0; index < count; index++) callIds.push(callId + index);
+        blocked.set(timeoutMs, callIds);
+      }
+      this.#blockedMs = Math.min(this.#blockedMs, batch.blockedMs);
     }
     for (const [timeoutMs, callIds] of blocked)
       this.#runner.feed({ kind: "extend", callIds, deadlineMs: monoMs + timeoutMs });
-  };
+  }
 
   /** Starts one read per key now, each with its own result callback. Returns the first of their call IDs. */
   enterGets(gets: Omit<ClientGets, "kind" | "callId">, waiters: readonly Waiter[], now?: Now): number {

@@ -64,7 +64,10 @@ export class ClientDriver {
   constructor(options: ResolvedClientOptions, hashes: Hashes, dial: Dial = dialLink) {
     const connections = new Connections(options, dial, {
       feed: (input) => this.#runner.feed(input),
-      receive: (...frame) => this.#runner.receive(...frame),
+      receive: (address, replies) => {
+        this.#batches.restartBlocked();
+        this.#runner.receive(address, replies);
+      },
     });
     const distanceOf = distancesFrom({ zone: options.zone, nodeAddress: options.ownNode?.address ?? "" });
     const core = new ClientCore(

@@ -1,5 +1,6 @@
 // The calls that wait for room in a link's window, in three lanes. Urgent and retried calls go first. Single
-// calls and those of bulk calls then take turns, so that neither waits behind the other's backlog.
+// calls then take turns with those of earlier bulk calls, so that they do not wait behind a bulk call's
+// backlog. A bulk call never overtakes a single call, whose write it may have to see or replace.
 //
 // The queue uses intrusive linked lists instead of a Set. Finding the first element of a Set is slow after
 // many deletions, and an overloaded client does that thousands of times a second.
@@ -27,7 +28,9 @@ export class CallQueue {
   /** The next call to send; `undefined` when the queue is empty. */
   get next(): QueuedCall | undefined {
     const { urgent, single, bulk } = this.#lanes;
-    return urgent.first ?? (this.#isBulkNext ? (bulk.first ?? single.first) : (single.first ?? bulk.first));
+    if (urgent.first !== undefined) return urgent.first;
+    if (single.first === undefined || bulk.first === undefined) return single.first ?? bulk.first;
+    return this.#isBulkNext && bulk.first.id < single.first.id ? bulk.first : single.first;
   }
 
   get oldestSingle(): QueuedCall | undefined {

@@ -35,6 +35,9 @@ const SLOW_MS = 50;
 const AFTER_REFUSAL = 0.7;
 const INCREASE = 8;
 
+/** A new window holds one share for so much of the round trip, as if the node were slow, and at least two. */
+const FIRST_SHARE_MS = 10;
+
 /** What one reply says about the window. */
 export interface Sample {
   readonly cost: number;
@@ -51,6 +54,11 @@ export class CongestionWindow {
   size = 2 * SHARE;
   #cap = WINDOW_MAX;
   #cutMs = Number.NEGATIVE_INFINITY;
+
+  /** Sets the first size. A distant node has too few round trips within a timeout to grow from two shares. */
+  opened(tripMs: number): void {
+    this.size = Math.min(this.#cap, SHARE * Math.max(2, tripMs / FIRST_SHARE_MS));
+  }
 
   /** Moves the window towards its target, by so much that one round trip of replies reaches it. */
   answered({ cost, latencyMs, travelMs, idleMs, used }: Sample): void {

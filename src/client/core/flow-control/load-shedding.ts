@@ -4,7 +4,8 @@
 // 1. A burst, or any number of callers that each await their result, makes a backlog that does not grow. Its
 //    calls wait for as long as their timeouts allow. Refusing them sooner would only make them call again.
 // 2. A backlog that keeps growing until calls have waited half of their time is an overload. A long queue
-//    then serves no more calls than a short one, so calls are shed after 3 % of their time.
+//    then serves no more calls than a short one, so calls are shed after 3 % of their time. Calls with
+//    a much longer timeout are spared until they too have waited half of it.
 // 3. While calls are shed, callers that retry look like an overload. So shedding pauses regularly, and
 //    resumes only if the backlog grows again.
 //
@@ -36,6 +37,8 @@ export class LoadShedding {
   #count = 0;
   #sheddingUntilMs = Number.NEGATIVE_INFINITY;
   #shedMs = Number.NEGATIVE_INFINITY;
+  /** The longest timeout of which this overload has used up half. */
+  #timeoutMs = 0;
 
   /**
    * Whether to fail a call that is leaving its queue.
@@ -46,7 +49,10 @@ export class LoadShedding {
     if (backlog > this.#peak) this.#peak = backlog;
     const waited = (nowMs - queuedSinceMs) / timeoutMs;
     if (waited <= SHORT_WAIT) return false;
-    if (this.#rises >= 2 && (this.isOverloaded(nowMs) || waited > LONG_WAIT)) {
+    const isOverloaded = this.isOverloaded(nowMs);
+    if (waited > LONG_WAIT) this.#timeoutMs = isOverloaded ? Math.max(this.#timeoutMs, timeoutMs) : timeoutMs;
+    if (LONG_WAIT * timeoutMs > this.#timeoutMs) return false;
+    if (this.#rises >= 2 && (isOverloaded || waited > LONG_WAIT)) {
       this.#rises = 0;
       this.#sheddingUntilMs = nowMs + SHEDDING_MS;
     } else if (nowMs >= this.#sheddingUntilMs || queuedSinceMs - this.#shedMs > REVIEW_MS) return false;

@@ -215,6 +215,7 @@ export class ConnectionPool {
       return;
     }
     link.phase = "up";
+    link.load.window.opened(link.load.base.ms);
     link.dial.backoffMs = this.#timing.redialMsMin;
     link.dial.failure = undefined;
     link.dial.nextMs = now.monoMs + HEARTBEAT_MS;

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, type EmbeddedNode } from "../../../../src/index.ts";
+import { startCluster } from "../../../../src/testing/index.ts";
 import { closeDialled, dial, start, stopNodes } from "../../../support/redis-nodes.ts";
 
 const PATIENT = { timeout: 60_000 };
@@ -67,6 +68,19 @@ test("set names setMany and timeout in its error when it waited too long behind 
     reason: { code: "ERR_OVERLOADED", applied: "no", message: expect.stringMatching(/setMany.*timeout/) },
   });
   expect(cache.stats().refusals).toBeGreaterThan(0);
+});
+
+test("get succeeds for 2,000 keys that queue while the application blocks for longer than the timeout", async () => {
+  // A node in another process answers during the block.
+  await using cluster = await startCluster({ nodes: 1 });
+  await using cache = await connect(cluster.url, { timeout: 2_000, connectTimeout: 20_000 });
+  await cache.set("a", 1);
+  await new Promise((resolve) => setTimeout(resolve, 10));
+
+  const reads = times(2_000, () => cache.get("a"));
+  queueMicrotask(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100));
+
+  expect(new Set(await Promise.all(reads))).toEqual(new Set([1]));
 });
 
 test("ringhold_queue_delay_seconds counts the requests at both ports", async () => {

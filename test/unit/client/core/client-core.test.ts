@@ -1071,10 +1071,10 @@ describe("ClientCore under load", () => {
       return { harness, flood };
     }
 
-    test.each(["urgent", "bulk"] as const)("answers a new %s call at once", (priority) => {
+    test("answers a new urgent call at once", () => {
       const { harness } = flooded();
 
-      const call = harness.set("other", 1_000, { priority });
+      const call = harness.set("other", 1_000, { priority: "urgent" });
       harness.advance(30);
 
       expect(harness.result(call)).toMatchObject({ kind: "written" });

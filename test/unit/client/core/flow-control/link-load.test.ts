@@ -38,6 +38,17 @@ class BusyLink {
 }
 
 describe("The window of a LinkLoad", () => {
+  test.each([
+    [0.2, 512 * 1024],
+    [160, 4 * 1024 * 1024],
+  ])("starts, at a round trip of %f ms, with room for %i bytes", (tripMs, bytes) => {
+    const { window } = new LinkLoad(Number.POSITIVE_INFINITY);
+
+    window.opened(tripMs);
+
+    expect(window.size).toBe(costOf(bytes, false) - 1);
+  });
+
   test.each([0.1, 0.03])(
     "stays near the share, at the node's full rate, when each call takes it %f ms",
     (workMs) => {

@@ -12,6 +12,8 @@ interface Load {
   readonly callers?: number;
   readonly pauseMs?: number;
   readonly timeoutMs?: number;
+  /** The timeout of one call in a hundred. These are not counted. */
+  readonly rareTimeoutMs?: number;
 }
 
 /** A queue in front of a node, in steps of a millisecond. */
@@ -21,7 +23,7 @@ class Queue {
   #head = 0;
   nowMs = 0;
 
-  run(ms: number, { rate = 0, callers = 0, pauseMs = 1, timeoutMs = 1_000 }: Load) {
+  run(ms: number, { rate = 0, callers = 0, pauseMs = 1, timeoutMs = 1_000, rareTimeoutMs }: Load) {
     const returning = new Map([[this.nowMs, callers]]);
     const waitsMs: number[] = [];
     let [shed, lastShedMs] = [0, 0];
@@ -31,6 +33,8 @@ class Queue {
       for (let served = 0; served < CAPACITY && this.#head < this.#sinceMs.length; ) {
         const backlog = this.#sinceMs.length - this.#head;
         const call = { queuedSinceMs: this.#sinceMs[this.#head++]!, timeoutMs } as QueuedCall;
+        if (rareTimeoutMs !== undefined && this.#head % 100 === 0)
+          this.#shedding.sheds({ ...call, timeoutMs: rareTimeoutMs }, backlog, this.nowMs);
         const isShed = this.#shedding.sheds(call, backlog, this.nowMs);
         if (isShed) [shed, lastShedMs] = [shed + 1, step];
         else served = Math.min(served + 1, waitsMs.push(this.nowMs - call.queuedSinceMs));
@@ -76,6 +80,14 @@ describe("LoadShedding.sheds", () => {
 
   test("sheds nothing in five seconds of overload when the timeout is a minute", () => {
     expect(new Queue().run(5_000, { rate: 20, timeoutMs: 60_000 }).shed).toBe(0);
+  });
+
+  test("sheds no call with a timeout of 20 s because a few with one of a second are late", () => {
+    expect(new Queue().run(5_000, { rate: 20, timeoutMs: 20_000, rareTimeoutMs: 1_000 }).shed).toBe(0);
+  });
+
+  test("keeps the median wait short in an overload when a few calls have a timeout of 100 ms", () => {
+    expect(new Queue().run(10_000, { rate: 20, rareTimeoutMs: 100 }).medianMs).toBeLessThanOrEqual(40);
   });
 
   test.each([1, 100])("stops shedding when callers that retry after %i ms follow an overload", (pauseMs) => {
