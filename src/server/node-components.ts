@@ -408,6 +408,7 @@ export class NodeComponents {
   #newPeerLinks({ options, logger }: ShellSetup, generation: () => number): PeerLinks {
     return new PeerLinks({
       feed: (input) => this.#peerRouter.feed(input),
+      giveBack: (records) => this.#core.giveBack?.(records),
       nowMs: monotonicMs,
       refusal: (id) => nodeStopping(options.name, id),
       self: () => ({ id: options.name, generation: generation(), genesisId: this.#core.genesisId }),

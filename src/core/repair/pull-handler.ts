@@ -23,8 +23,8 @@ import { compareRange, type DifferenceSink, type ListedRange } from "./slot-comp
 /** A reply ends with the entry that reaches this size. Clients' writes wait behind it on the connection. */
 const ANSWER_BYTES_MAX = 512 * 1024;
 const ANSWER_ENTRIES_MAX = PULLED_RECORDS_MAX;
-/** Room for the entry that crosses the limit, unless its value is split into chunks. */
-const LAST_ENTRY_BYTES = 20 * 1024;
+/** Has room for the entry that crosses the limit, unless its value is split into chunks. */
+const BUFFER_BYTES = ANSWER_BYTES_MAX + 20 * 1024;
 
 export interface PullParts extends Pick<CopyParts, "store" | "slots" | "view" | "purges"> {
   readonly hasTrustedSnapshot?: boolean;
@@ -94,7 +94,7 @@ function answerSlot(
 
 /** Collects the entries of one reply. */
 class Page implements DifferenceSink, EntrySink {
-  readonly records = new RecordWriter(ANSWER_BYTES_MAX + LAST_ENTRY_BYTES);
+  readonly records = new RecordWriter((bytes) => this.#store.borrow(Math.max(bytes, BUFFER_BYTES)));
   /** The last key visited, if the page ends within a slot. */
   after = "";
   readonly unmatchedKeys = new PackedKeys();

@@ -12,7 +12,8 @@ import { readUtf8, utf8Length, writeUtf8 } from "./utf8.ts";
 
 export const RECORD_HEADER_BYTES = 48;
 const NO_VALUE = 0xffff_ffff;
-/** Most replies hold a few entries, so only a writer that outgrows this takes its expected size. */
+/** A writer allocates buffers up to this size itself. Frames with more records hand theirs back. */
+const OWN_BYTES_MAX = 64 * 1024;
 const FIRST_BYTES = 4 * 1024;
 
 type Stamp = Omit<Entry, "key" | "value">;
@@ -20,12 +21,13 @@ type Stamp = Omit<Entry, "key" | "value">;
 /** Appends records to a growing buffer. */
 export class RecordWriter {
   length = 0;
-  readonly #expectedBytes: number;
-  #bytes = new Uint8Array(0);
+  readonly #borrow: ((bytesMin: number) => Uint8Array) | undefined;
+  #bytes: Uint8Array = new Uint8Array(0);
   #view = new DataView(this.#bytes.buffer);
 
-  constructor(expectedBytes = 0) {
-    this.#expectedBytes = expectedBytes;
+  /** @param borrow Supplies large buffers, which may hold old data. */
+  constructor(borrow?: (bytesMin: number) => Uint8Array) {
+    this.#borrow = borrow;
   }
 
   get bytes(): Uint8Array {
@@ -68,11 +70,11 @@ export class RecordWriter {
   }
 
   #grow(bytes: number): void {
-    const usual = bytes <= FIRST_BYTES ? FIRST_BYTES : Math.max(this.#expectedBytes, 2 * this.length);
-    const grown = new Uint8Array(Math.max(bytes, usual));
+    const borrowed = bytes > OWN_BYTES_MAX ? this.#borrow?.(bytes) : undefined;
+    const grown = borrowed ?? new Uint8Array(Math.max(bytes, FIRST_BYTES, 4 * this.#bytes.length));
     grown.set(this.bytes);
     this.#bytes = grown;
-    this.#view = new DataView(grown.buffer);
+    this.#view = new DataView(grown.buffer, grown.byteOffset, grown.length);
   }
 }
 
@@ -92,15 +94,6 @@ export class RecordReader {
   /** Whether all bytes were read. After {@link next} has returned false, the rest is a truncated record. */
   get isAtEnd(): boolean {
     return this.#at === this.#bytes.length;
-  }
-
-  /** The current record as an entry, whose value is a view of the bytes. */
-  get entry(): Entry {
-    const { version, origin, expiresAt, format, opClient, opSeq, opAttempt, valueAt, valueBytes } =
-      this.packed;
-    const key = keyOfPacked(this.packed);
-    const value = valueBytes === undefined ? undefined : this.#bytes.subarray(valueAt, valueAt + valueBytes);
-    return { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
   }
 
   /** Whether the current record's key is UTF-8 of the declared length, and belongs to the declared slot. */
@@ -172,8 +165,17 @@ export function packEntries(entries: readonly Entry[]): Uint8Array {
 export function unpackEntries(bytes: Uint8Array, isWanted?: (entry: PackedEntry) => boolean): Entry[] {
   const entries: Entry[] = [];
   for (const reader = new RecordReader(bytes); reader.next(); )
-    if (isWanted?.(reader.packed) ?? true) entries.push(reader.entry);
+    if (isWanted?.(reader.packed) ?? true) entries.push(entryOfPacked(reader.packed));
   return entries;
+}
+
+/** The entry's value is a view of the packed entry's memory. */
+export function entryOfPacked(packed: PackedEntry): Entry {
+  const { version, origin, expiresAt, format, opClient, opSeq, opAttempt, view, valueAt, valueBytes } =
+    packed;
+  const value =
+    valueBytes === undefined ? undefined : new Uint8Array(view.buffer, view.byteOffset + valueAt, valueBytes);
+  return { key: keyOfPacked(packed), version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
 }
 
 function keyOfPacked({ view, keyAt, keyBytes }: PackedEntry): string {

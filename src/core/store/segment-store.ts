@@ -52,6 +52,7 @@ import { GhostQueue } from "./ghost-queue.ts";
 import { type InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
 import { KeyBuffer } from "./key-buffer.ts";
 import { PackedEntry } from "./packed-entry.ts";
+import { entryOfPacked } from "./packed-records.ts";
 import {
   countUseAt,
   DEAD,
@@ -370,6 +371,12 @@ export class SegmentStore implements Store {
     return entry;
   }
 
+  borrow(bytes: number): Uint8Array {
+    const room = this.#recordTable.lender.room(bytes);
+    this.#recordTable.lender.lend(room);
+    return room;
+  }
+
   giveBack(value: Uint8Array): void {
     this.#recordTable.lender.giveBack(value);
   }
@@ -524,7 +531,9 @@ export class SegmentStore implements Store {
     const { valueBytes } = entry;
     const key = this.#key;
     if (valueBytes === undefined || recordTable.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
-    if (this.invalidations.seq > 0 || ledger.cleared(slot) > 0 || isUnevictablePacked(entry)) return false;
+    const hasCutoffs = this.invalidations.seq > 0 || ledger.cleared(slot) > 0;
+    if (isUnevictablePacked(entry) || (hasCutoffs && this.#isInvalidated(slot, entryOfPacked(entry))))
+      return false;
     if (this.#isKeptByPolicy(entry) || this.#observer !== undefined || !key.maybeSetPacked(entry))
       return false;
     if (recordTable.find(slot, key.hash, key) !== 0) return false;

@@ -245,7 +245,9 @@ export interface Store {
   head(slot: Slot, key: string): EntryHead | undefined;
   /** The key's unexpired, possibly stale value; never a tombstone. Counts as a use for eviction. */
   get(slot: Slot, key: string, wallMs: number, select?: Uint8Array): Entry | undefined;
-  /** Hands back a value from {@link Store.get} that is no longer needed, so its buffer can be reused. */
+  /** A buffer from the pool for large values. It may hold old data. */
+  borrow(bytes: number): Uint8Array;
+  /** Hands back a value from {@link Store.get} or `borrow` that is no longer needed, for reuse. */
   giveBack?(value: Uint8Array): void;
   /** Stores `entry` if it is newer than the key's current entry (last write wins). */
   merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult;

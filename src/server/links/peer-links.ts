@@ -63,6 +63,8 @@ export interface PeerLinksPorts {
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
   /** Passes an input to the node's state machine at once, or queues it while another is being processed. */
   feed(input: Input): void;
+  /** Called once copied records have been encoded for sending, so that the store may reuse their memory. */
+  giveBack?(records: Uint8Array): void;
   onEvent(event: NodeEvent): void;
   nowMs(): number;
   random(): number;
@@ -324,6 +326,10 @@ export class PeerLinks {
         this.#forget(link);
       },
       onOversized: () => this.#ports.onDropped(1),
+      onLargeWritten: (messages) => {
+        for (const message of messages)
+          if (message.kind === "pulledSlots") this.#ports.giveBack?.(message.records);
+      },
     };
   }
 

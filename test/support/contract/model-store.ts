@@ -41,6 +41,7 @@ export type BasicStore = Omit<
   | "reportNextReads"
   | "fingerprints"
   | "packAfter"
+  | "borrow"
   | "usedHashes"
   | "applyPurge"
   | "discard"
