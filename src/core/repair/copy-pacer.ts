@@ -6,9 +6,6 @@
 //   a call waits about as long behind a copy on any link or machine, and distance does not slow the copy.
 // - While clients wait at either node (`node/admission-control.ts`), the job takes only a *share* of the
 //   time: it pauses after each reply, for a multiple of the delay.
-//
-// Slots whose copies agree cost a digest each, so one pull settles hundreds. One digest for a range of slots
-// would be smaller, but under load most ranges have a write in flight.
 
 import { invariant } from "../../base/invariants.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
@@ -21,7 +18,7 @@ const WINDOW_BYTES_MAX = 1_280 * 1024;
 /** A pull counts as at least this share of the window, because its slots may be larger than expected. */
 const PULL_SHARE_MIN = 1 / 16;
 /** Comparing a slot takes about as long as copying this many bytes. */
-const SLOT_BYTES = 512;
+const SLOT_BYTES = 256;
 const PULL_SLOTS_MAX = SLOTS_MAX;
 /** The first pulls are small, to measure the round-trip time and the size of slots. */
 const FIRST_SLOTS = 4;

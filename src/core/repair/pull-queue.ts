@@ -6,6 +6,7 @@ import type { SlotCopy } from "./slot-copy.ts";
 
 /** One pull is answered while another is stored. With three, a stalled source could fill the window. */
 const PULLS_MAX = 2;
+const DEMANDED_PULLS_MAX = 6;
 
 /** What a source has answered for a slot. `later`: it is still copying it, or an entry was refused here. */
 export const ANSWER = Object.freeze({ none: 0, copied: 1, absent: 2, later: 3 });
@@ -47,14 +48,15 @@ export class PullQueue {
     return this.inFlight.reduce((sum, { copies }) => sum + copies.length, queued);
   }
 
-  /** Whether a pull of slots that clients wait for can be sent. It is the only one of its kind in flight. */
+  /** Whether a pull of slots that clients wait for can be sent. */
   get hasDemand(): boolean {
-    return this.#demanded.size > 0 && this.inFlight.every(({ bytes }) => bytes > 0);
+    return this.#demanded.size > 0 && this.inFlight.length < PULLS_MAX + DEMANDED_PULLS_MAX;
   }
 
   /** Whether another pull can be sent, if the window has room. */
   get hasWork(): boolean {
-    return this.#ahead.size + this.#others.size > 0 && this.inFlight.length < PULLS_MAX;
+    const paced = this.inFlight.reduce((sum, { bytes }) => sum + Math.sign(bytes), 0);
+    return this.#ahead.size + this.#others.size > 0 && paced < PULLS_MAX;
   }
 
   queue(copy: SlotCopy, isAhead: boolean): void {

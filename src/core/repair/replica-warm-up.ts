@@ -75,13 +75,9 @@ export class ReplicaWarmUp {
 
   get progress(): CopyProgress | undefined {
     if (this.copy === undefined) return undefined;
+    const slotsDone = this.#slots - this.copy.remaining;
     const slotsReceived = this.#slots - this.copy.unreceived;
-    return {
-      slotsDone: this.#slots - this.copy.remaining,
-      slotsReceived,
-      slotsTotal: this.#slots,
-      sinceMs: this.#sinceMs,
-    };
+    return { slotsDone, slotsReceived, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
   }
 
   /** Called at startup. Delays copying until any Paxos promises made before a restart have expired. */

@@ -20,7 +20,7 @@ import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { PulledSlots, PullReply } from "../messages/replicas.ts";
 import type { Now } from "../state-machine.ts";
 import { recordsBySlot, type SlotRecords, unpackEntries } from "../store/packed-records.ts";
-import { SlotWalk, walkHashes } from "../store/slot-walk.ts";
+import { SlotWalk, STEP_ENTRIES_MAX, walkHashes } from "../store/slot-walk.ts";
 import type { EntryHead } from "../store/store.ts";
 import { type CopyJob, type CopyParts, type ResolvedCopyJob, resolveCopyJob } from "./copy-job.ts";
 import { CopyPacer } from "./copy-pacer.ts";
@@ -28,7 +28,7 @@ import { KeyFingerprints } from "./key-fingerprints.ts";
 import { ANSWER, type Asked, PullQueue } from "./pull-queue.ts";
 import { PulledEntries } from "./pulled-entries.ts";
 import { listSlots } from "./slot-comparison.ts";
-import { type CopyState, SlotCopy } from "./slot-copy.ts";
+import { type CopyState, isMoving, SlotCopy } from "./slot-copy.ts";
 
 const PULL_TIMEOUT_MS = 2_000;
 /** Pause before the next pull from a source that failed to answer. */
@@ -39,6 +39,8 @@ const ASK_AGAIN_MS = 1_000;
 const ASK_AGAIN_DEMANDED_MS = 50;
 /** How many slots one step queues at their sources. All at once would stall clients for tens of ms. */
 const ASSIGNED_SLOTS_MAX = 512;
+/** Slots without a quorum get all the time, but a source that stalls them must not hold up the rest. */
+const URGENT_ROUNDS_MAX = 10;
 
 /** A reply whose entries have been stored. */
 interface Answer {
@@ -75,7 +77,9 @@ export class SlotCopyJob {
   /** Count the calls of {@link advance}, and the pulls. */
   #round = 0;
   #pulls = 0;
+  /** How many slots are waiting, and how many urgent ones are queued or being pulled. */
   #waiting = 0;
+  #urgent = 0;
   #remaining: number;
   /** How many slots have been copied from at least one member. */
   #slotsReceived = 0;
@@ -133,7 +137,7 @@ export class SlotCopyJob {
 
   /** The monotonic time at which {@link pump} has work. */
   deadline(): number {
-    let atMs = this.#toBegin.length + this.#toRetry.length > 0 ? this.#assignMs : Number.POSITIVE_INFINITY;
+    let atMs = this.#mayBegin() || this.#toRetry.length > 0 ? this.#assignMs : Number.POSITIVE_INFINITY;
     if (this.#toRetrySoon.size > 0) atMs = Math.min(atMs, this.#retrySoonMs);
     if (this.#unmatched.isBacklogged) return atMs;
     for (const source of this.#sources.values()) atMs = Math.min(atMs, this.#dueMs(source));
@@ -163,7 +167,7 @@ export class SlotCopyJob {
   }
 
   #isAccountedFor(): boolean {
-    const moving = [...this.#copies.values()].filter(({ source }) => source !== undefined).length;
+    const moving = [...this.#copies.values()].filter(({ state }) => isMoving(state)).length;
     return [...this.#sources.values()].reduce((sum, { size }) => sum + size, 0) === moving;
   }
 
@@ -210,10 +214,16 @@ export class SlotCopyJob {
     this.#assignMs = now.monoMs + STEP_PAUSE_MS;
     this.#refreshSources();
     this.#retrySome(now);
-    for (let left = Math.min(ASSIGNED_SLOTS_MAX, this.#toBegin.length); left > 0; left--) {
+    for (let left = ASSIGNED_SLOTS_MAX; left > 0 && this.#mayBegin(); left--) {
       const copy = this.#toBegin.pop()!;
       if (copy.state === "new") this.#assign(copy, now);
     }
+  }
+
+  #mayBegin(): boolean {
+    const next = this.#toBegin.at(-1);
+    const isOpen = this.#urgent === 0 || this.#round > URGENT_ROUNDS_MAX;
+    return next !== undefined && (isOpen || next.isDemanded || this.#job.isUrgent(next.slot));
   }
 
   /** Slots that keep waiting do not count towards the limit, so that {@link isStuck} is known at once. */
@@ -227,6 +237,7 @@ export class SlotCopyJob {
 
   #enter(copy: SlotCopy, state: CopyState): void {
     this.#waiting += Number(state === "waiting") - Number(copy.state === "waiting");
+    if (this.#job.isUrgent(copy.slot)) this.#urgent += Number(isMoving(state)) - Number(isMoving(copy.state));
     copy.enter(state);
   }
 
@@ -285,7 +296,7 @@ export class SlotCopyJob {
   }
 
   #dueMs(source: PullQueue): number {
-    if (source.hasDemand) return source.restsUntilMs;
+    if (source.hasDemand) return Number.NEGATIVE_INFINITY;
     return source.hasWork ? Math.max(source.restsUntilMs, this.#pacer.nextMs) : Number.POSITIVE_INFINITY;
   }
 
@@ -304,8 +315,11 @@ export class SlotCopyJob {
     const { hasDemand, member } = source;
     const due = source.take(this.#pacer.slotsWanted);
     const after = due[0]!.partial?.after ?? "";
-    const differing = new Set(due.filter(({ isListed }) => isListed).map(({ slot }) => slot));
     const compares = view.can(member, FINGERPRINTS);
+    // A slot that clients wait for is being written and so differs. Listing it at once saves a round trip.
+    for (const copy of hasDemand && compares && after === "" ? due : [])
+      copy.isListed ||= store.count(copy.slot) > 0 && store.digest(copy.slot).count <= STEP_ENTRIES_MAX;
+    const differing = new Set(due.filter(({ isListed }) => isListed).map(({ slot }) => slot));
     const request = { slots: due.map(({ slot }) => slot), differing, after, wallMs: now.wallMs };
     // A source of 0.9.0 asks for fingerprints only if the pull has a listing, even an empty one.
     const isListing = compares && (differing.size > 0 || !view.can(member, PACKED_COPIES));
@@ -348,8 +362,7 @@ export class SlotCopyJob {
       return true;
     }
     this.#refreshSources();
-    const isUrgent = isHurried || this.#job.isUrgent(slots[0]!);
-    const yields = !isUrgent && (reply.isBusy || this.#parts.isBusy(now));
+    const yields = !isHurried && this.#urgent === 0 && (reply.isBusy || this.#parts.isBusy(now));
     const delayMs = source.answered(asked, now.monoMs);
     this.#pacer.release(asked.bytes);
     this.#pacer.answered({ bytes: reply.records.length, slots: slotsDone, delayMs, yields }, now.monoMs);
@@ -471,12 +484,10 @@ export class SlotCopyJob {
 
   /** Caches whether each member is reachable, so that this is not looked up again for every slot. */
   #refreshSources(): void {
-    for (const source of this.#sources.values()) this.#refresh(source);
-  }
-
-  #refresh(source: PullQueue): void {
-    source.isUsable = this.#parts.view.isUsable(source.member);
-    source.isMember = this.#mayComeBack(source.member);
+    for (const source of this.#sources.values()) {
+      source.isUsable = this.#parts.view.isUsable(source.member);
+      source.isMember = this.#mayComeBack(source.member);
+    }
   }
 
   #mayComeBack(member: MemberId): boolean {
@@ -492,17 +503,13 @@ export class SlotCopyJob {
     const candidates = this.#job.candidates(slot);
     let sources = this.#byCandidates.get(candidates);
     if (sources === undefined) {
-      sources = candidates.map((member) => this.#sources.get(member) ?? this.#addSource(member));
+      const known = this.#sources.size;
+      sources = candidates.map((member) => this.#sources.get(member) ?? new PullQueue(member));
+      for (const source of sources) this.#sources.set(source.member, source);
+      if (this.#sources.size > known) this.#refreshSources();
       this.#byCandidates.set(candidates, sources);
     }
     return sources;
-  }
-
-  #addSource(member: MemberId): PullQueue {
-    const source = new PullQueue(member);
-    this.#refresh(source);
-    this.#sources.set(member, source);
-    return source;
   }
 }
 

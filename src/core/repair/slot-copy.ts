@@ -27,6 +27,8 @@ const NEXT_STATES: Readonly<Record<CopyState, readonly CopyState[]>> = {
   done: [],
 };
 
+export const isMoving = (state: CopyState): boolean => state === "queued" || state === "pulling";
+
 /** A slot that arrives in several replies. */
 export interface PartialSlot {
   /** The last key received. */
@@ -66,7 +68,7 @@ export class SlotCopy {
   enter(state: CopyState): void {
     invariant(NEXT_STATES[this.state].includes(state), "a slot's copy goes through its states in order");
     this.state = state;
-    if (state !== "queued" && state !== "pulling") this.endTransfer();
+    if (!isMoving(state)) this.endTransfer();
   }
 
   endTransfer(): void {

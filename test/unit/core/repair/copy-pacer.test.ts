@@ -21,8 +21,8 @@ test("slotsWanted is small before the first reply", () => {
 });
 
 test.each([
-  [0, 0, 853],
-  [10_000, 0, 41],
+  [0, 0, 1_024],
+  [10_000, 0, 42],
   [10_000, 100, 6],
   [5_000_000, 0, 1],
 ])("slotsWanted for slots of %i bytes and a delay of %i ms is %i", (slotBytes, delayMs, slots) => {
@@ -30,11 +30,13 @@ test.each([
 });
 
 test("reserve fills the window with three full pulls, or with more small ones", () => {
-  expect([pullsInWindow(pacerAfter({})), pullsInWindow(pacerAfter({}), 1)]).toEqual([3, 14]);
+  expect([pullsInWindow(pacerAfter({ slotBytes: 10_000 })), pullsInWindow(pacerAfter({}), 1)]).toEqual([
+    3, 14,
+  ]);
 });
 
 test("release makes room for another pull", () => {
-  const pacer = pacerAfter({});
+  const pacer = pacerAfter({ slotBytes: 10_000 });
   const bytes = pacer.reserve(pacer.slotsWanted);
   pullsInWindow(pacer);
 

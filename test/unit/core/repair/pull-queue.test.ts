@@ -48,15 +48,15 @@ test("take returns a promoted slot alone, even when no other pull may be sent", 
   expect(pull(2)).toEqual([4]);
 });
 
-test("take returns other slots while a pull of promoted ones is in flight", () => {
-  const { source, pull, copyOf } = makeQueue([1, 2, 3, 4]);
-  source.promote(copyOf(4));
-  pull(2);
-
-  source.promote(copyOf(3));
+test("take returns other slots while as many pulls of promoted ones as possible are in flight", () => {
+  const { source, pull, copyOf } = makeQueue([...Array(11).keys()]);
+  for (let slot = 2; slot < 11; slot++) {
+    source.promote(copyOf(slot));
+    if (source.hasDemand) pull(1);
+  }
 
   expect([source.hasWork, source.hasDemand]).toEqual([true, false]);
-  expect(pull(5)).toEqual([1, 2]);
+  expect(pull(5)).toEqual([0, 1]);
 });
 
 test("giveBack returns each slot once, whether it is queued or in flight", () => {

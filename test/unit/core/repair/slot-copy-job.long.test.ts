@@ -294,6 +294,34 @@ describe("SlotCopyJob", () => {
     expect(done).toEqual([[SLOT, 2]]);
   });
 
+  test("demand ends the pause of a source that replied for another ring", () => {
+    const { node, copy, done, advance } = makeCopy({ isUrgent: () => true });
+    const c = node("c");
+    Object.assign(c.view, { ring: undefined });
+    advance(10);
+    Object.assign(c.view, { ring: c.ring });
+
+    copy.demand(SLOT);
+    advance(20);
+
+    expect(done).toEqual([[SLOT, 2]]);
+  });
+
+  test("advance holds other slots back for urgent ones, but not for as long as their source stalls", () => {
+    const lists = [..."bc"].map((id) => [id as MemberId]);
+    const { done, advance } = makeCopy({
+      slots: [0, 1] as Slot[],
+      candidates: (slot) => lists[slot]!,
+      isUrgent: (slot) => slot === 0,
+    });
+
+    advance(100, ["b"]);
+    expect(done).toEqual([]);
+    for (let ms = 200; ms <= 1_100; ms += 100) advance(ms, ["b"]);
+
+    expect(done).toEqual([[1, 1]]);
+  });
+
   test("copies a large slot in several replies, and looks for stale values in several steps", () => {
     const { node, store, done, pulls, advance } = makeCopy({ needed: () => 1 });
     const source = node("b").store;
