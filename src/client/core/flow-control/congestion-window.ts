@@ -65,7 +65,10 @@ export class CongestionWindow {
     const weight = Math.min(1, cost / this.size);
     this.#cap = Math.min(WINDOW_MAX, this.#cap + INCREASE * weight);
     const travelling = this.size * Math.min(2, (travelMs + SLACK_MS) / latencyMs);
-    const waiting = SHARE * (latencyMs < PATIENCE_MS ? Math.max(1, idleMs / SLOW_MS) : 1);
+    // Late calls may wait for something else, such as a slot that is being copied. A third of their latency
+    // counts, so that they leave room for the client's other calls.
+    const slowMs = Math.max(latencyMs < PATIENCE_MS ? idleMs : 0, Math.min(latencyMs, PATIENCE_MS) / 3);
+    const waiting = SHARE * Math.max(1, slowMs / SLOW_MS);
     const target = Math.min(this.#cap, travelling + waiting);
     // Light load does not prove that more would fit.
     if (target < this.size || 2 * used >= this.size) this.size += weight * (target - this.size);

@@ -91,7 +91,7 @@ describe("The window of a LinkLoad", () => {
 
   test.each([
     [300, 2_000, 2_700],
-    [700, 150, 300],
+    [700, 400, 650],
   ])("carries a node that has become %i ms late at %i to %i calls a second", (tripMs, least, most) => {
     const link = new BusyLink();
     link.run(5, { tripMs: 0.2, workMs: 0.1 });
