@@ -10,10 +10,10 @@
 //
 // While the cluster is unreachable, reads miss, except for the pages of the build.
 
-import { hasDefaultTtl } from "../base/default-ttl.ts";
 import type { Cache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
 import { failureReporter, type ReportFailure } from "./internal/failure-reporter.ts";
+import { hasDefaultTtl } from "./internal/has-default-ttl.ts";
 import { type Lifetime, NextBuild, type Page, type PageValue, tagsOf } from "./internal/next-build.ts";
 import { noteFirstUse, PAGE_TTL_MS } from "./internal/next-build-records.ts";
 import { type FoundPage, type PrerenderedOptions, PrerenderedPages } from "./internal/next-prerendered.ts";

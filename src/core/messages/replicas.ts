@@ -355,7 +355,7 @@ export interface PulledSlots {
   readonly isBusy: boolean;
 }
 
-/** The reply to a pull in releases up to 0.9.0 (`compatibility/legacy-pull-replies.ts`). */
+/** The reply to a pull in releases up to 0.9.0 (`repair/legacy-pull-replies.ts`). */
 export interface PullReply {
   readonly kind: "pulled";
   readonly id: number;

@@ -11,7 +11,6 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { areInvariantsChecked, invariant } from "../../base/invariants.ts";
-import { fromLegacyReply } from "../compatibility/legacy-pull-replies.ts";
 import { forEachKey } from "../eviction/packed-keys.ts";
 import { SlotWalkQueue, STEP_PAUSE_MS } from "../eviction/slot-walk-queue.ts";
 import { type SourceState, StaleValueCheck } from "../eviction/stale-value-check.ts";
@@ -25,6 +24,7 @@ import type { EntryHead } from "../store/store.ts";
 import { type CopyJob, type CopyParts, type ResolvedCopyJob, resolveCopyJob } from "./copy-job.ts";
 import { CopyPacer } from "./copy-pacer.ts";
 import { KeyFingerprints } from "./key-fingerprints.ts";
+import { fromLegacyReply } from "./legacy-pull-replies.ts";
 import { ANSWER, type Asked, PullQueue } from "./pull-queue.ts";
 import { PulledEntries } from "./pulled-entries.ts";
 import { listSlots } from "./slot-comparison.ts";

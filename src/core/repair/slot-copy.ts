@@ -3,7 +3,6 @@
 import type { Slot } from "../../base/ids.ts";
 import { invariant } from "../../base/invariants.ts";
 import type { KeyFingerprints } from "./key-fingerprints.ts";
-import type { PullQueue } from "./pull-queue.ts";
 
 export type CopyState =
   /** No source has been chosen yet. */
@@ -54,7 +53,7 @@ export class SlotCopy {
   /** The job's round in which a request for the slot last arrived. */
   requestedRound = -1;
   /** Set while the slot is `queued` or `pulling`. The fields below describe the transfer from this source. */
-  source: PullQueue | undefined = undefined;
+  source: { promote(copy: SlotCopy): void } | undefined = undefined;
   /** Whether the source has asked for the slot's fingerprints. */
   isListed = false;
   /** Whether a received entry could not be stored yet. */
