@@ -85,11 +85,11 @@ describe("2,000 calls a second on two cores", () => {
       () => vi.spyOn(ReadConfirmations.prototype, "mayConfirm").mockReturnValue(false),
     ],
   ])("recover later from a stall of all nodes in a mutant where %s", (_, mutate) => {
-    const { slowestMs } = stall(ALL, {});
+    const { slowestMs } = stall(ALL, { ms: 500 });
     const spy = mutate();
     onTestFinished(() => spy.mockRestore());
 
-    expect(stall(ALL, {}).slowestMs).toBeGreaterThan(slowestMs + 100);
+    expect(stall(ALL, { ms: 500 }).slowestMs).toBeGreaterThan(slowestMs + 100);
   });
 });
 
