@@ -155,12 +155,17 @@ function isEqual(expected: Uint8Array, received: Uint8Array): boolean {
   return timingSafeEqual(sha256(expected), sha256(received));
 }
 
-/** A dummy key that no proof matches, because its hash is random. */
-const DUMMY_KEY: UserKey = { stored: randomBytes(PROOF_BYTES), server: randomBytes(PROOF_BYTES) };
+/** Makes a key that no proof matches, because its hash is random. */
+function dummyKey(): UserKey {
+  return { stored: randomBytes(PROOF_BYTES), server: randomBytes(PROOF_BYTES) };
+}
+
+const DUMMY_KEY: UserKey = dummyKey();
+const KEYS_OF_UNKNOWN_USER: readonly UserKey[] = [dummyKey()];
 
 /** Pads with dummy keys, so that timing does not reveal how many keys a user has. */
 function paddedKeys(user: User | undefined): readonly UserKey[] {
-  const keys = user?.keys ?? [];
+  const keys = user?.keys ?? KEYS_OF_UNKNOWN_USER;
   return Array.from({ length: USER_KEYS_MAX }, (_, index) => keys[index] ?? DUMMY_KEY);
 }
 

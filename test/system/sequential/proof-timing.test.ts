@@ -2,6 +2,7 @@
 //
 // @module-tag soak
 
+import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { describe, expect, test } from "vitest";
 import {
@@ -26,26 +27,48 @@ describe("The time of a refusal", () => {
   /** The threshold for Welch's t-test. Above it, two sets of timings differ with p < 0.00001. */
   const T_MAX = 4.5;
 
-  /** Times two kinds of attempts. They are interleaved, so that background load affects both equally. */
-  function timesOf(kinds: readonly [() => unknown, () => unknown]): readonly [number[], number[]] {
+  interface Attempt {
+    readonly name: string;
+    readonly guess: Uint8Array;
+  }
+  type Check = (name: string, guess: Uint8Array) => unknown;
+
+  /**
+   * Times two kinds of attempts, in random order. Both go through one function and one buffer, because the
+   * test can tell apart what differs by nanoseconds, such as two compiled functions or two alignments.
+   */
+  function timesOf(check: Check, kinds: readonly [Attempt, Attempt]): readonly [number[], number[]] {
     const times: [number[], number[]] = [[], []];
-    for (let index = 0; index < 2 * TRIES; index++) {
-      const kind = (index * 7 + (index >> 3)) & 1;
+    const buffer = Buffer.alloc(kinds[0].guess.length);
+    for (const random of randomBytes(2 * TRIES)) {
+      const { name, guess } = kinds[random & 1]!;
+      buffer.set(guess);
       const start = performance.now();
-      kinds[kind]!();
-      times[kind]!.push(performance.now() - start);
+      check(name, buffer);
+      const ms = performance.now() - start;
+      times[random & 1]!.push(ms);
     }
     return times;
   }
 
   /** Returns the smallest t value of up to four rounds. Noise affects some rounds, but a real leak all. */
-  function smallestT(kinds: readonly [() => unknown, () => unknown]): number {
+  function smallestT(check: Check, kinds: readonly [Attempt, Attempt]): number {
     let smallest = Number.POSITIVE_INFINITY;
     for (let round = 0; round < 4 && smallest >= T_MAX; round++)
-      smallest = Math.min(smallest, Math.abs(welchT(...timesOf(kinds))));
+      smallest = Math.min(smallest, Math.abs(welchT(...timesOf(check, kinds))));
     return smallest;
   }
 
+  const guesses = (one: Uint8Array, other: Uint8Array) =>
+    [
+      { name: "ada", guess: one },
+      { name: "ada", guess: other },
+    ] as const;
+  const names = (guess: Uint8Array) =>
+    [
+      { name: "ada", guess },
+      { name: "bob", guess },
+    ] as const;
   const spoiled = (bytes: Uint8Array, index: number) =>
     bytes.map((byte, at) => (at === index ? byte ^ 1 : byte));
 
@@ -57,41 +80,31 @@ describe("The time of a refusal", () => {
     const users = new Map([["ada", ADA]]);
     const [near, far] = [Buffer.from("secret of adb"), Buffer.from("xecret of ada")];
 
-    expect({
-      byteOfUsersProof: smallestT([
-        () => userKeyProved(ADA, INPUT, first),
-        () => userKeyProved(ADA, INPUT, last),
-      ]),
-      byteOfProof: smallestT([
-        () => secretsProved(["a"], INPUT, firstOfCluster),
-        () => secretsProved(["a"], INPUT, lastOfCluster),
-      ]),
-      user: smallestT([
-        () => userKeyProved(users.get("ada"), INPUT, first),
-        () => userKeyProved(users.get("bob"), INPUT, first),
-      ]),
-      password: smallestT([
-        () => matchingSecrets(["secret of ada"], near),
-        () => matchingSecrets(["secret of ada"], far),
-      ]),
-      userOfPassword: smallestT([
-        () => userKeyOf(users.get("ada"), "ada", near),
-        () => userKeyOf(users.get("bob"), "bob", near),
-      ]),
-    }).toEqual({
-      byteOfUsersProof: expect.toSatisfy((t: number) => t < T_MAX),
-      byteOfProof: expect.toSatisfy((t: number) => t < T_MAX),
-      user: expect.toSatisfy((t: number) => t < T_MAX),
-      password: expect.toSatisfy((t: number) => t < T_MAX),
-      userOfPassword: expect.toSatisfy((t: number) => t < T_MAX),
-    });
+    const byProof: Check = (name, guess) => userKeyProved(users.get(name), INPUT, guess);
+
+    const values = {
+      byteOfUsersProof: smallestT(byProof, guesses(first, last)),
+      byteOfProof: smallestT(
+        (_, guess) => secretsProved(["a"], INPUT, guess),
+        guesses(firstOfCluster, lastOfCluster),
+      ),
+      user: smallestT(byProof, names(first)),
+      password: smallestT((_, guess) => matchingSecrets(["secret of ada"], guess), guesses(near, far)),
+      userOfPassword: smallestT((name, guess) => userKeyOf(users.get(name), name, guess), names(near)),
+    };
+
+    expect(
+      Object.entries(values)
+        .filter(([, t]) => !(t < T_MAX))
+        .join("; "),
+    ).toBe("");
   });
 
   test("differs measurably for a comparison that stops at the first wrong byte", () => {
     const secret = Buffer.alloc(4096, 7);
-    const leaky = (guess: Uint8Array) => secret.every((byte, index) => byte === guess[index]);
+    const leaky: Check = (_, guess) => secret.every((byte, index) => byte === guess[index]);
     const [first, last] = [spoiled(secret, 0), spoiled(secret, 4095)];
 
-    expect(Math.abs(welchT(...timesOf([() => leaky(first), () => leaky(last)])))).toBeGreaterThan(T_MAX);
+    expect(Math.abs(welchT(...timesOf(leaky, guesses(first, last))))).toBeGreaterThan(T_MAX);
   });
 });
