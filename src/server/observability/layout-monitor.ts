@@ -1,5 +1,6 @@
 // Keeps the members' memory budgets, and warns as soon as a planned ring is less safe or smaller than the
-// current one. A member announces its budget when a data link opens, so before any entry is copied over it.
+// current one. A member announces its budget when a data link opens, so before any entry is copied over it. A
+// quick change can end before all links are open, and is then reviewed when the last budget arrives.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { PlannedChange } from "../../core/liveness/live-cluster-view.ts";
@@ -16,6 +17,8 @@ export class LayoutMonitor {
   /** The planned ring that was last compared with the known budgets, and the warning that it got. */
   #reviewed: Ring | undefined;
   #warning = "";
+  /** The last planned change, while the budget of one of its members is unknown. */
+  #incomplete: PlannedChange | undefined;
 
   constructor(plannedChange: () => PlannedChange | undefined, logger: NodeLogger) {
     this.#plannedChange = plannedChange;
@@ -24,8 +27,7 @@ export class LayoutMonitor {
 
   noteMemory(member: MemberId, bytes: number): void {
     this.#memory.set(member, bytes);
-    this.#reviewed = undefined;
-    this.review();
+    this.#review(this.#plannedChange() ?? this.#incomplete);
   }
 
   /** Drops the budget of a member whose data link has closed. */
@@ -44,8 +46,12 @@ export class LayoutMonitor {
   /** Logs what a newly planned ring costs. Cheap if there is none. */
   review(): void {
     const change = this.#plannedChange();
-    if (change?.to === this.#reviewed) return;
+    if (change?.to !== this.#reviewed) this.#review(change);
+  }
+
+  #review(change: PlannedChange | undefined): void {
     this.#reviewed = change?.to;
+    if (change !== undefined) this.#incomplete = this.#knowsBudgets(change.to) ? undefined : change;
     const cost = change === undefined ? "" : this.#costOf(change);
     if (cost !== "" && cost !== this.#warning)
       this.#logger.warn(
@@ -55,13 +61,16 @@ export class LayoutMonitor {
     this.#warning = cost;
   }
 
+  #knowsBudgets({ members }: Ring): boolean {
+    return members.every(({ id }) => this.#memory.has(id));
+  }
+
   #costOf({ from, to, records }: PlannedChange): string {
     // A ring of two says by its verdict that it wants more nodes.
     if (to.copies < from.copies) return "";
     const layouts = { before: this.#layoutOf(from, records), after: this.#layoutOf(to, records) };
     // Fewer members are expected to hold less. And an unknown budget could be the one that sets the limit.
-    const isComparable =
-      to.members.length >= from.members.length && to.members.every(({ id }) => this.#memory.has(id));
+    const isComparable = to.members.length >= from.members.length && this.#knowsBudgets(to);
     return [lostTolerance(layouts), isComparable && lostCapacity(layouts)].filter(Boolean).join("; ");
   }
 
