@@ -16,8 +16,7 @@ export type Mark =
   | "handover waits for a link"
   | "isolation ends without a ring"
   | "displaced node meets restarted members"
-  | "displaced node finds its namesake awaited"
-  | "unknown outcome given up";
+  | "displaced node finds its namesake awaited";
 
 let listener: ((name: Mark) => void) | undefined;
 

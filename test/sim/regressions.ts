@@ -82,9 +82,4 @@ export const REGRESSIONS: Readonly<
     seed: 44,
     fault: "a displaced process took the place of a member that was about to restore its snapshot",
   },
-  "unknown outcome given up": {
-    scenario: "contended-kill",
-    seed: 1497,
-    fault: "a set of unknown outcome waited until its timeout for a later write to settle it",
-  },
 };

@@ -15,7 +15,6 @@ import { assertNever } from "../../base/assert.ts";
 import { mix32 } from "../../base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { invariant } from "../../base/invariants.ts";
-import { mark } from "../../base/marks.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { drawVersion } from "../cluster/version-lanes.ts";
 import { headerOf } from "../collections/collection-format.ts";
@@ -335,9 +334,7 @@ export class PaxosPreparePhase implements Task, WriteRoundOwner {
       answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
     const ageMs = now.monoMs - this.#plan.asked!.begunAt; // only asked writes have outcomes
     if (isReplaceable && ageMs < LATER_WRITE_MS_MAX) return false;
-    const isLost = this.#haveOthersEnded(this.#replicas(), answers);
-    mark("unknown outcome given up", isLost && isReplaceable);
-    return isLost;
+    return this.#haveOthersEnded(this.#replicas(), answers);
   }
 
   #newestOf({ newest, answers }: ReadRoundSuccess): Entry | undefined {

@@ -60,6 +60,7 @@ export class Trio {
         ...a,
         keyChanges: { acknowledged: () => {} },
         isBusy: () => a.busy.isBusy,
+        isRefusing: (member) => a.change.ended.includes(member),
         origin: 1,
         originOf: (member) => (member === SELF ? 1 : member.charCodeAt(0)),
         nextOperation: () => ({ opClient: 1, opSeq: BATCH_SEQ_MIN + ++this.#lastSeq }),

@@ -717,3 +717,28 @@ test("increment takes one round at the second replica while the first copies its
   expect(trio.reply(id)).toMatchObject({ outcome: 1 });
   expect(rounds(trio)).toEqual(["decide"]);
 });
+
+test.each([
+  { ageMs: 100, elsewhere: true },
+  { ageMs: 400, elsewhere: false },
+])(
+  "a retried set whose outcome ended with its coordinator may be retried again after $ageMs ms: $elsewhere",
+  ({ ageMs, elsewhere }) => {
+    const trio = exactTrio();
+    const key = trio.keyOf("c", "a");
+    const operation = { opClient: 7, opSeq: 1 };
+    const first = entry({ key, version: version(1), ...operation });
+    const stored = trio.a.replicate({ entry: first, notAfter: trio.now.monoMs + 100 });
+    trio.a.replica.replicate(stored, "c" as MemberId, trio.now);
+    for (const member of "ab") trio.put(member, number("1", 2, { key, opClient: 8, opSeq: 1 }));
+    trio.lose("c");
+    trio.a.change.ended = ["c"];
+    trio.a.slots.settledMs = 0;
+
+    const retry = { ...operation, attempt: 2, isDecidedHere: true, begunAt: trio.now.monoMs - ageMs };
+    const id = trio.write(key, setTo("v"), retry);
+    trio.run(100);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "failed", elsewhere });
+  },
+);
