@@ -99,7 +99,7 @@ export const mixedVersions: Scenario = {
 
 export const recentVersions: Scenario = {
   name: "recent-versions",
-  title: "The same from 0.3.0, 0.4.0 or 0.5.0, with locks, loads and exact counters throughout.",
+  title: "The same from a release between 0.3.0 and 0.6.0, with locks, loads and exact counters throughout.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
     const previous = [RELEASE_0_3, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6][seed % 4]!;

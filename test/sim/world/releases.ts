@@ -106,6 +106,13 @@ export const RELEASE_0_8: Release = {
   messageKinds: new Set([...RELEASE_0_6.messageKinds, "versionQuery", "versionReply"]),
 };
 
+/** Commit b4c7d314. */
+export const RELEASE_0_9: Release = {
+  name: "0.9.0",
+  capabilities: [...RELEASE_0_8.capabilities, "fingerprints", "version-lanes", "keep-place"],
+  messageKinds: new Set([...RELEASE_0_8.messageKinds, "keepPlace"]),
+};
+
 export function supports(release: Release | undefined, capability: string): boolean {
   return release?.capabilities.includes(capability) ?? true;
 }
