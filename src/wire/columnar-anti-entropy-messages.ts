@@ -32,10 +32,11 @@ import {
 } from "./columnar-fields.ts";
 import { check } from "./field-codecs.ts";
 import { FRAME_ITEMS_MAX, KEY_BYTES_MAX } from "./limits.ts";
-import { records, ringStatus, slotOutcome } from "./message-part-codecs.ts";
+import { clientLoad, records, ringStatus, slotOutcome } from "./message-part-codecs.ts";
 
 const STATUS = choice(ringStatus);
 const OUTCOME = choice(slotOutcome);
+const LOAD = choice(clientLoad);
 const SLOT = range(0, SLOT_COUNT - 1, "a slot");
 const KEY_PART = range(0, KEY_BYTES_MAX, `text of at most ${KEY_BYTES_MAX} bytes`);
 
@@ -180,7 +181,7 @@ export const pulledSlots: Columns<PulledSlots> = {
   write(run, out) {
     writeIds(run, out);
     write(run, out, ({ status }) => STATUS.numbers[status]);
-    write(run, out, ({ isBusy }) => Number(isBusy));
+    write(run, out, ({ load }) => LOAD.numbers[load]);
     out.texts(run.map(({ after }) => after));
     write(run, out, ({ outcomes }) => outcomes.length);
     const outcomesOf = ({ outcomes }: PulledSlots) => outcomes;
@@ -192,7 +193,7 @@ export const pulledSlots: Columns<PulledSlots> = {
   read(bytes, count) {
     const ids = readIntegers(bytes, count, UINT32);
     const statuses = readIntegers(bytes, count, STATUS.range);
-    const busies = readIntegers(bytes, count, BOOL);
+    const loads = readIntegers(bytes, count, LOAD.range);
     const afters = readAfters(bytes, count);
     const { lengths, total } = readLengths(bytes, count, SLOTS_MAX);
     const outcomes = readList(bytes, total, OUTCOME.range);
@@ -212,7 +213,7 @@ export const pulledSlots: Columns<PulledSlots> = {
         records: records.parse(packed),
         unmatched: new Uint8Array(0),
         after: afters[index]!,
-        isBusy: busies[index] === 1,
+        load: LOAD.values[loads[index]!]!,
       };
     });
   },

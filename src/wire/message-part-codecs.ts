@@ -19,6 +19,7 @@ import type {
 } from "../core/messages/members.ts";
 import type { ChangedKey, ListenedTo } from "../core/messages/redis-server.ts";
 import type {
+  ClientLoad,
   Decide,
   DecidedOperation,
   HeldVersion,
@@ -156,6 +157,8 @@ const entryFields = struct<Entry>({
 });
 
 export const entry: Field<Entry> = { ...entryFields, parse: (raw) => plainEntry(entryFields.parse(raw)) };
+
+export const clientLoad: Constant<ClientLoad> = oneOf({ idle: 0, serving: 1, busy: 2 });
 
 export const slotOutcome: Constant<SlotOutcome> = oneOf({
   sent: 0,

@@ -77,6 +77,7 @@ import {
   change,
   changedKey,
   clearStatus,
+  clientLoad,
   decidedOperation,
   departedBoot,
   digest,
@@ -465,7 +466,7 @@ const PEER: Schemas<PeerMessage> = {
       records,
       unmatched: listedItems(PACKED_KEY_BYTES),
       after: keyPart,
-      isBusy: bool,
+      load: clientLoad,
     },
     ({ outcomes, floors, cleared }) =>
       floors.length === outcomes.length && cleared.length === outcomes.length,

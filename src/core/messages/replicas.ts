@@ -335,6 +335,9 @@ export type SlotOutcome =
   /** The source has no in-sync copy. */
   | "absent";
 
+/** Whether a node has had no client request lately, serves requests promptly, or has made them wait. */
+export type ClientLoad = "idle" | "serving" | "busy";
+
 /** The reply to a pull from a node with the capability `packed-copies`. */
 export interface PulledSlots {
   readonly kind: "pulledSlots";
@@ -351,8 +354,8 @@ export interface PulledSlots {
   readonly unmatched: Uint8Array;
   /** If the reply ends in the middle of a slot: the last key sent, to resume after. Otherwise "". */
   readonly after: string;
-  /** Backpressure: clients are waiting at the source, so the next pull should wait a little. */
-  readonly isBusy: boolean;
+  /** Backpressure: how much time the next pulls must leave to the source's clients. */
+  readonly load: ClientLoad;
 }
 
 /** The reply to a pull in releases up to 0.9.0 (`repair/legacy-pull-replies.ts`). */

@@ -17,6 +17,7 @@ import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
 import { REFUSED_IDS_MAX } from "../messages/limits.ts";
 import { isInRing } from "../messages/members.ts";
+import type { ClientLoad } from "../messages/replicas.ts";
 import type { CommandReply, Failure, FollowReply, Topology } from "../messages/replies.ts";
 import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
 import { updateOf } from "../messages/topology-updates.ts";
@@ -70,6 +71,11 @@ export class ClientDispatcher {
   /** Whether a client request arrived recently, directly or through another node. */
   isServing(now: Now): boolean {
     return now.monoMs - this.#servedMs < SERVING_MS;
+  }
+
+  load(now: Now): ClientLoad {
+    if (this.isBusy(now)) return "busy";
+    return this.isServing(now) ? "serving" : "idle";
   }
 
   noteServed(now: Now): void {

@@ -244,7 +244,7 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
     isAnyWarm: () => cluster.isAnyWarm,
     // If writes go to all replicas, any one trusted copy has them all.
     mustForget: (copies) => cluster.allSupport(RECOVERY) && (options.defaultWrite !== "all" || copies === 0),
-    isBusy: (at) => later().clients.isBusy(at),
+    load: (at) => later().clients.load(at),
     lags: (member, key, slot, at) => hints.add(member, { key, slot }, at),
     mayBeStale: (member, slot, at) => hooks.askToCompare(member, slot, at),
     hasHint: (key) => hints.has(key),

@@ -395,7 +395,7 @@ export class PeerDispatcher {
     const answer = answerPull(
       pull,
       { store, slots, view, purges, used, isLegacy, hasTrustedSnapshot: this.#parts.loaded.isTrusted },
-      clients.isBusy(now),
+      clients.load(now),
     );
     // A node that pre-copies is no replica yet, and would refuse the lists.
     if (pull.kind !== "pull" || !pull.isRehearsal)

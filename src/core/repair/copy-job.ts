@@ -5,6 +5,7 @@ import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { PurgeHistory } from "../eviction/purge-history.ts";
 import type { StaleValueCheckParts } from "../eviction/stale-value-check.ts";
+import type { ClientLoad } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { PaxosPromises } from "../replica/paxos-promises.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
@@ -14,8 +15,7 @@ import type { CopyCounts } from "./copy-counts.ts";
 export interface CopyParts extends StaleValueCheckParts {
   readonly clock: HybridClock;
   readonly purges: PurgeHistory;
-  /** Whether client requests have had to wait at this node, so that copying should leave them time. */
-  isBusy(now: Now): boolean;
+  load(now: Now): ClientLoad;
   /** Called when a member turns out to lack the key's version that this node holds. */
   lags(member: MemberId, key: string, slot: Slot, now: Now): void;
   /** Called when a member may hold stale values of the slot. The member is asked to run anti-entropy. */

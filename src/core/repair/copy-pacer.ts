@@ -4,11 +4,15 @@
 //   LEDBAT (RFC 6817). A source's fastest reply gives the round-trip time, and whatever a reply took beyond
 //   that was work or queueing. The window shrinks while that delay is above a target, and otherwise grows. So
 //   a call waits about as long behind a copy on any link or machine, and distance does not slow the copy.
-// - While clients wait at either node (`node/admission-control.ts`), the job takes only a *share* of the
-//   time: it pauses after each reply, for a multiple of the delay.
+// - While either node has clients, the job takes only a *share* of the time: it pauses after each reply, for
+//   a multiple of the delay beyond the target. If they wait (`node/admission-control.ts`), all delay counts.
+//
+// With clients, the target starts at zero and rises with the bytes copied. A small copy or a comparison ends
+// soon even at a gentle pace, and its code is cold. Only a large copy is worth making calls wait.
 
 import { invariant } from "../../base/invariants.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
+import type { ClientLoad } from "../messages/replicas.ts";
 
 /** A window has room for this many full pulls: one is answered, one travels and one is stored. */
 const PULLS_PER_WINDOW = 3;
@@ -22,7 +26,9 @@ const SLOT_BYTES = 256;
 const PULL_SLOTS_MAX = SLOTS_MAX;
 /** The first pulls are small, to measure the round-trip time and the size of slots. */
 const FIRST_SLOTS = 4;
-const TARGET_DELAY_MS = 20;
+const TARGET_DELAY_MS_MAX = 20;
+/** The target rises by a millisecond with each such amount copied. */
+const BYTES_PER_TARGET_MS = 1024 * 1024;
 /** The pause as a multiple of the delay, which leaves a busy node two thirds of its time. */
 const PAUSE_PER_DELAY = 2;
 /** A longer pause would answer a stall rather than load. */
@@ -34,13 +40,14 @@ export interface PacedReply {
   readonly slots: number;
   /** How much longer it took than the source's fastest reply. */
   readonly delayMs: number;
-  /** Whether the job must leave time to clients. */
-  readonly yields: boolean;
+  /** The loads of the nodes whose clients the job must leave time to. */
+  readonly loads: readonly ClientLoad[];
 }
 
 export class CopyPacer {
   #windowBytes = WINDOW_BYTES_MIN;
   #inFlightBytes = 0;
+  #copiedBytes = 0;
   /** The expected size of a slot, from the last reply. */
   #slotBytes = WINDOW_BYTES_MIN / PULLS_PER_WINDOW / FIRST_SLOTS;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
@@ -49,6 +56,11 @@ export class CopyPacer {
   get nextMs(): number {
     const isFull = this.#inFlightBytes >= this.#windowBytes * (1 - 0.5 / PULLS_PER_WINDOW);
     return isFull ? Number.POSITIVE_INFINITY : this.#pausedUntilMs;
+  }
+
+  /** With two, one is answered while one is stored. With three, a stalled source could fill the window. */
+  get pullsPerSource(): number {
+    return this.#windowBytes > WINDOW_BYTES_MIN ? 2 : 1;
   }
 
   /** How many slots the next pull should ask for. */
@@ -69,15 +81,23 @@ export class CopyPacer {
     invariant(this.#inFlightBytes >= 0, "a pull leaves the window once");
   }
 
-  answered({ bytes, slots, delayMs, yields }: PacedReply, nowMs: number): void {
+  answered({ bytes, slots, delayMs, loads }: PacedReply, nowMs: number): void {
     // One empty slot says little about the next, so the estimate falls gradually unless many were small.
     const seen = SLOT_BYTES + bytes / Math.max(1, slots);
     this.#slotBytes = Math.max(seen, this.#slotBytes / (1 + slots));
+    this.#copiedBytes += bytes;
+    const isIdle = loads.every((load) => load === "idle");
+    const earnedMs = isIdle ? Infinity : this.#copiedBytes / BYTES_PER_TARGET_MS;
+    const targetMs = Math.min(TARGET_DELAY_MS_MAX, earnedMs);
     // Each of a window's replies reports the same delay, so each makes only a part of the change.
-    const change = Math.max(0.5, Math.min(2, TARGET_DELAY_MS / delayMs)) ** (1 / PULLS_PER_WINDOW);
-    this.#windowBytes = Math.max(WINDOW_BYTES_MIN, Math.min(WINDOW_BYTES_MAX, this.#windowBytes * change));
+    const change =
+      Math.max(0.5, delayMs === 0 ? 2 : Math.min(2, targetMs / delayMs)) ** (1 / PULLS_PER_WINDOW);
+    // A slow first reply hides the delay of the next ones, so the target also limits the window directly.
+    const bytesMax = (WINDOW_BYTES_MAX * targetMs) / TARGET_DELAY_MS_MAX;
+    this.#windowBytes = Math.max(WINDOW_BYTES_MIN, Math.min(bytesMax, this.#windowBytes * change));
+    const excessMs = isIdle ? 0 : Math.max(0, delayMs - (loads.includes("busy") ? 0 : targetMs));
     // Timers round up to whole milliseconds.
-    const pauseMs = yields ? Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * delayMs)) : 0;
+    const pauseMs = Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * excessMs));
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + pauseMs);
   }
 

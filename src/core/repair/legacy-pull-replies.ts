@@ -16,12 +16,13 @@ export function fromLegacyReply(reply: PullReply, slots: readonly Slot[]): Pulle
   });
   const records = packEntries(reply.entries);
   const unmatched = differences?.unmatched ?? new Uint8Array(0);
-  return { kind: "pulledSlots", id, status, outcomes, floors, cleared, records, unmatched, after, isBusy };
+  const load = isBusy ? "serving" : "idle";
+  return { kind: "pulledSlots", id, status, outcomes, floors, cleared, records, unmatched, after, load };
 }
 
 /** `slots` are those of the pull. The reply must keep to the limit of `pulled` on entries. */
 export function toLegacyReply(reply: PulledSlots, slots: readonly Slot[]): PullReply {
-  const { id, status, outcomes, floors, cleared, unmatched, after, isBusy } = reply;
+  const { id, status, outcomes, floors, cleared, unmatched, after, load } = reply;
   const unlisted = slots.filter((_, index) => outcomes[index] === "unlisted");
   return {
     kind: "pulled",
@@ -34,7 +35,7 @@ export function toLegacyReply(reply: PulledSlots, slots: readonly Slot[]): PullR
     entitled: outcomes.map((outcome) => outcome === "sent" || outcome === "same"),
     isSame: outcomes.map((outcome) => outcome === "same" || outcome === "filling"),
     after,
-    isBusy,
+    isBusy: load !== "idle",
     ...(unlisted.length + unmatched.length > 0 && { differences: { unlisted, unmatched } }),
   };
 }

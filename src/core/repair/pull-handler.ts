@@ -9,7 +9,14 @@ import type { Slot } from "../../base/ids.ts";
 import { invariant } from "../../base/invariants.ts";
 import { PackedKeys } from "../eviction/packed-keys.ts";
 import { LISTED_ENTRIES_MAX, PULL_ENTRIES_MAX, PULLED_RECORDS_MAX } from "../messages/limits.ts";
-import type { Pull, PulledSlots, PullLoaded, PullNewer, SlotOutcome } from "../messages/replicas.ts";
+import type {
+  ClientLoad,
+  Pull,
+  PulledSlots,
+  PullLoaded,
+  PullNewer,
+  SlotOutcome,
+} from "../messages/replicas.ts";
 import { REFUSED } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { Fingerprints } from "../store/fingerprints.ts";
@@ -34,11 +41,11 @@ export interface PullParts extends Pick<CopyParts, "store" | "slots" | "view" | 
   readonly used?: PackedKeys;
 }
 
-/** Builds the reply to one pull. `isBusy`: whether the next pull should wait. */
+/** Builds the reply to one pull. */
 export function answerPull(
   pull: Pull | PullLoaded | PullNewer,
   parts: PullParts,
-  isBusy: boolean,
+  load: ClientLoad,
 ): PulledSlots {
   const { store, slots, view, purges } = parts;
   const isOfRing = (pull.kind === "pull" && pull.isRehearsal) || view.ring?.id === pull.ringId;
@@ -57,7 +64,7 @@ export function answerPull(
   invariant(!isOfRing || pull.slots.length === 0 || outcomes.length > 0 || after !== "", "a pull advances");
   const status = isOfRing ? "ok" : REFUSED.otherRing;
   const found = { records: page.records.bytes, unmatched: page.unmatchedKeys.bytes };
-  return { kind: "pulledSlots", id: pull.id, status, outcomes, floors, cleared, ...found, after, isBusy };
+  return { kind: "pulledSlots", id: pull.id, status, outcomes, floors, cleared, ...found, after, load };
 }
 
 /** Adds what differs in one slot to the page. Returns `undefined` if the page had no room for all of it. */

@@ -4,9 +4,8 @@ import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
 import type { SlotCopy } from "./slot-copy.ts";
 
-/** One pull is answered while another is stored. With three, a stalled source could fill the window. */
-const PULLS_MAX = 2;
-const DEMANDED_PULLS_MAX = 6;
+/** Pulls of slots that clients wait for are not paced, up to this many pulls in flight. */
+const PULLS_MAX = 8;
 
 /** What a source has answered for a slot. `later`: it is still copying it, or an entry was refused here. */
 export const ANSWER = Object.freeze({ none: 0, copied: 1, absent: 2, later: 3 });
@@ -50,13 +49,13 @@ export class PullQueue {
 
   /** Whether a pull of slots that clients wait for can be sent. */
   get hasDemand(): boolean {
-    return this.#demanded.size > 0 && this.inFlight.length < PULLS_MAX + DEMANDED_PULLS_MAX;
+    return this.#demanded.size > 0 && this.inFlight.length < PULLS_MAX;
   }
 
   /** Whether another pull can be sent, if the window has room. */
-  get hasWork(): boolean {
+  hasWork(pacedMax: number): boolean {
     const paced = this.inFlight.reduce((sum, { bytes }) => sum + Math.sign(bytes), 0);
-    return this.#ahead.size + this.#others.size > 0 && paced < PULLS_MAX;
+    return this.#ahead.size + this.#others.size > 0 && paced < pacedMax;
   }
 
   queue(copy: SlotCopy, isAhead: boolean): void {

@@ -9,7 +9,7 @@
 // is gone for good. A candidate that is unreachable or still copying may be the only one with some
 // acknowledged writes. So the job waits for it, until the slot was copied from `enough` others.
 
-import type { MemberId, Slot } from "../../base/ids.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { areInvariantsChecked, invariant } from "../../base/invariants.ts";
 import { forEachKey } from "../eviction/packed-keys.ts";
 import { SlotWalkQueue, STEP_PAUSE_MS } from "../eviction/slot-walk-queue.ts";
@@ -37,7 +37,7 @@ const SOURCE_REST_MS = 100;
 const ASK_AGAIN_MS = 1_000;
 /** The retry interval for a slot that could not be copied yet, if a client request is waiting for it. */
 const ASK_AGAIN_DEMANDED_MS = 50;
-/** How many slots one step queues at their sources. All at once would stall clients for tens of ms. */
+/** How many slots one step queues at their sources; a quarter as many while this node has clients. */
 const ASSIGNED_SLOTS_MAX = 512;
 /** Slots without a quorum get all the time, but a source that stalls them must not hold up the rest. */
 const URGENT_ROUNDS_MAX = 10;
@@ -62,12 +62,15 @@ export class SlotCopyJob {
   readonly #unmatched: StaleValueCheck;
   readonly #walks = new SlotWalkQueue();
   readonly #pacer = new CopyPacer();
+  /** The unfinished slots that were begun or demanded. Creating all at once would stall clients. */
   readonly #copies = new Map<Slot, SlotCopy>();
+  /** A 1 for each slot of the job that has no entry in {@link #copies} yet. */
+  readonly #isUnseen = new Uint8Array(SLOT_COUNT);
   readonly #sources = new Map<MemberId, PullQueue>();
   /** Caches the sources for each list of replicas. Many slots share the same list. */
   readonly #byCandidates = new Map<readonly MemberId[], readonly PullQueue[]>();
   /** The new slots, and the waiting ones that are due for a retry: the next one last. */
-  readonly #toBegin: SlotCopy[];
+  readonly #toBegin: Slot[];
   #toRetry: SlotCopy[] = [];
   #assignMs = Number.NEGATIVE_INFINITY;
   #askAgainMs = Number.NEGATIVE_INFINITY;
@@ -97,9 +100,9 @@ export class SlotCopyJob {
       },
     });
     this.#unmatched = new StaleValueCheck(parts, this.#walks, this.#resolved.bind(this));
-    for (const slot of job.slots) this.#copies.set(slot, new SlotCopy(slot));
-    this.#toBegin = [...this.#copies.values()].reverse();
-    this.#remaining = this.#copies.size;
+    for (const slot of job.slots) this.#isUnseen[slot] = 1;
+    this.#toBegin = job.slots.toReversed();
+    this.#remaining = job.slots.length;
   }
 
   get isDone(): boolean {
@@ -117,7 +120,7 @@ export class SlotCopyJob {
 
   /** How many slots no source has sent yet. After a ring change, the pre-copy has brought them all. */
   get unreceived(): number {
-    return this.#job.isPlanned ? 0 : Math.min(this.#remaining, this.#copies.size - this.#slotsReceived);
+    return this.#job.isPlanned ? 0 : Math.min(this.#remaining, this.#job.slots.length - this.#slotsReceived);
   }
 
   hasCopied(slot: Slot, member: MemberId): boolean {
@@ -173,7 +176,7 @@ export class SlotCopyJob {
 
   /** A request for the slot has arrived. Copies the slot ahead of the others if the request has to wait. */
   demand(slot: Slot): void {
-    const copy = this.#copies.get(slot);
+    const copy = this.#copyOf(slot);
     if (copy === undefined) return;
     // A coordinator repeats its request if it needs this replica: for `write: "all"`, or if another is slow.
     if (!this.#job.isUrgent(slot) && copy.requestedRound !== this.#round) {
@@ -181,7 +184,7 @@ export class SlotCopyJob {
       return;
     }
     if (copy.state === "waiting") this.#toRetrySoon.add(copy);
-    else if (copy.state === "new" && !copy.isDemanded) this.#toBegin.push(copy);
+    else if (copy.state === "new" && !copy.isDemanded) this.#toBegin.push(slot);
     else copy.source?.promote(copy);
     copy.isDemanded = true;
   }
@@ -214,21 +217,33 @@ export class SlotCopyJob {
     this.#assignMs = now.monoMs + STEP_PAUSE_MS;
     this.#refreshSources();
     this.#retrySome(now);
-    for (let left = ASSIGNED_SLOTS_MAX; left > 0 && this.#mayBegin(); left--) {
-      const copy = this.#toBegin.pop()!;
-      if (copy.state === "new") this.#assign(copy, now);
+    for (let left = this.#slotsPerStep(now); left > 0 && this.#mayBegin(); left--) {
+      const copy = this.#copyOf(this.#toBegin.pop()!);
+      if (copy?.state === "new") this.#assign(copy, now);
     }
+  }
+
+  #slotsPerStep(now: Now): number {
+    return this.#parts.load(now) === "idle" ? ASSIGNED_SLOTS_MAX : ASSIGNED_SLOTS_MAX / 4;
   }
 
   #mayBegin(): boolean {
     const next = this.#toBegin.at(-1);
     const isOpen = this.#urgent === 0 || this.#round > URGENT_ROUNDS_MAX;
-    return next !== undefined && (isOpen || next.isDemanded || this.#job.isUrgent(next.slot));
+    if (next === undefined || isOpen) return next !== undefined;
+    return this.#job.isUrgent(next) || this.#copies.get(next)?.isDemanded === true;
+  }
+
+  /** `undefined` if the slot is done, or is not part of the job. */
+  #copyOf(slot: Slot): SlotCopy | undefined {
+    if (this.#isUnseen[slot] === 1) this.#copies.set(slot, new SlotCopy(slot));
+    this.#isUnseen[slot] = 0;
+    return this.#copies.get(slot);
   }
 
   /** Slots that keep waiting do not count towards the limit, so that {@link isStuck} is known at once. */
   #retrySome(now: Now): void {
-    const waitingMin = this.#waiting - ASSIGNED_SLOTS_MAX;
+    const waitingMin = this.#waiting - this.#slotsPerStep(now);
     while (this.#toRetry.length > 0 && this.#waiting > waitingMin) {
       const copy = this.#toRetry.pop()!;
       if (copy.state === "waiting") this.#assign(copy, now);
@@ -280,6 +295,7 @@ export class SlotCopyJob {
     const copy = this.#copies.get(slot)!; // only the job's slots are checked
     this.#enter(copy, isSettled ? "done" : "waiting");
     if (isSettled) {
+      this.#copies.delete(slot);
       this.#remaining--;
       this.#job.done(slot, copy.copied + copy.blank, now, copy.copied);
       return;
@@ -297,7 +313,8 @@ export class SlotCopyJob {
 
   #dueMs(source: PullQueue): number {
     if (source.hasDemand) return Number.NEGATIVE_INFINITY;
-    return source.hasWork ? Math.max(source.restsUntilMs, this.#pacer.nextMs) : Number.POSITIVE_INFINITY;
+    const hasWork = source.hasWork(this.#pacer.pullsPerSource);
+    return hasWork ? Math.max(source.restsUntilMs, this.#pacer.nextMs) : Number.POSITIVE_INFINITY;
   }
 
   /** Of the members that can be pulled from now, the one that was asked longest ago. */
@@ -362,10 +379,10 @@ export class SlotCopyJob {
       return true;
     }
     this.#refreshSources();
-    const yields = !isHurried && this.#urgent === 0 && (reply.isBusy || this.#parts.isBusy(now));
+    const loads = isHurried || this.#urgent > 0 ? [] : [reply.load, this.#parts.load(now)];
     const delayMs = source.answered(asked, now.monoMs);
     this.#pacer.release(asked.bytes);
-    this.#pacer.answered({ bytes: reply.records.length, slots: slotsDone, delayMs, yields }, now.monoMs);
+    this.#pacer.answered({ bytes: reply.records.length, slots: slotsDone, delayMs, loads }, now.monoMs);
     // Ask before the merge, while a new slot is still empty.
     const differs = copies.slice(0, slotsDone + 1).map(({ slot, partial }, index) => {
       if (partial !== undefined) return partial.keys !== undefined;

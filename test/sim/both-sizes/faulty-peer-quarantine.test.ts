@@ -97,7 +97,7 @@ describe("FaultyPeerQuarantine", () => {
       "a packed record",
       (version) => ({
         ...{ kind: "pulledSlots", id: 1, status: "ok", outcomes: [], floors: [], cleared: [], after: "k" },
-        ...{ records: packEntries([plainEntry({ version })]), unmatched: new Uint8Array(0), isBusy: false },
+        ...{ records: packEntries([plainEntry({ version })]), unmatched: new Uint8Array(0), load: "idle" },
       }),
     ],
   ])("hasForgedVersion detects an impossibly high version in %s", (_name, make) => {

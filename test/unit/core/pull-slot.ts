@@ -14,7 +14,7 @@ export function pullSlot(
   { kind }: { kind: "warmUp" | "antiEntropy" } = { kind: "warmUp" },
 ): SlotCopyJob {
   const copy = new SlotCopyJob(
-    { ...own, isBusy: () => false, lags() {}, isDead: () => false, copied() {} },
+    { ...own, load: () => "idle", lags() {}, isDead: () => false, copied() {} },
     {
       ringId: own.ring.id,
       slots: [slot],
@@ -28,7 +28,7 @@ export function pullSlot(
   copy.advance(at(3));
   for (let isListingDue = true; isListingDue; ) {
     const [pull] = own.outbox.take().flatMap((effect) => (effect.kind === "send" ? effect.message : []));
-    const reply = answerPull(pull as Pull, source, false);
+    const reply = answerPull(pull as Pull, source, "idle");
     copy.pulled(source.view.self, reply, at(4));
     isListingDue = reply.outcomes[0] === "unlisted";
   }

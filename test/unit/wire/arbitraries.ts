@@ -285,7 +285,7 @@ const pulledSlots = fc.nat({ max: 20 }).chain((slotsDone) => {
     records: fc.array(entryArbitrary, { maxLength: 5 }).map((entries) => packEntries(entries).slice()),
     unmatched: packedList(6),
     after: text,
-    isBusy: fc.boolean(),
+    load: fc.constantFrom("idle", "serving", "busy"),
   });
 });
 

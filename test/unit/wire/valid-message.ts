@@ -323,7 +323,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     records: (value) => value instanceof Uint8Array && listOf(entry, 4096)(unpackEntries(value)),
     unmatched: bytes,
     after: text,
-    isBusy: boolean,
+    load: among("idle", "serving", "busy"),
   },
   promise: {
     ...{ id: uint32, ringId, key, opClient: count, opSeq: count, attempt: uint32, begunAt: millis },

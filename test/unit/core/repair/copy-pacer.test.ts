@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
+import type { ClientLoad } from "../../../../src/core/messages/replicas.ts";
 import { CopyPacer } from "../../../../src/core/repair/copy-pacer.ts";
 
 /** A pacer after 30 replies of slots of this size. */
-function pacerAfter({ slotBytes = 0, delayMs = 0, yields = false }, pacer = new CopyPacer()): CopyPacer {
+function pacerAfter({ slotBytes = 0, delayMs = 0, load = "idle" }, pacer = new CopyPacer()): CopyPacer {
   for (let count = 0; count < 30; count++) {
     const slots = pacer.slotsWanted;
-    pacer.answered({ bytes: slots * slotBytes, slots, delayMs, yields }, 0);
+    pacer.answered({ bytes: slots * slotBytes, slots, delayMs, loads: ["idle", load as ClientLoad] }, 0);
   }
   return pacer;
 }
@@ -54,9 +55,20 @@ test("timedOut shrinks the window to its smallest size", () => {
 });
 
 test.each([
-  [18, false, 0],
-  [18, true, 36],
-  [900, true, 100],
-])("answered after a delay of %i ms, with clients waiting: %s, pauses for %i ms", (delayMs, yields, ms) => {
-  expect(pacerAfter({ delayMs, yields }).nextMs).toBe(ms);
+  ["idle", 0, 18, 0],
+  ["serving", 0, 18, 36],
+  ["serving", 5_000_000, 18, 0],
+  ["serving", 5_000_000, 30, 20],
+  ["busy", 5_000_000, 18, 36],
+  ["busy", 0, 900, 100],
+])("answered by a node that is %s, with slots of %i bytes and after %i ms, pauses for %i ms", (...row) => {
+  const [load, slotBytes, delayMs, pauseMs] = row;
+
+  expect(pacerAfter({ slotBytes, delayMs, load }, pacerAfter({ slotBytes })).nextMs).toBe(pauseMs);
+});
+
+test("slotsWanted stays small in a comparison beside clients, and grows without them", () => {
+  const slotsWanted = (load: string) => pacerAfter({ delayMs: 3, load }).slotsWanted;
+
+  expect([slotsWanted("serving"), slotsWanted("idle")]).toEqual([256, 1_024]);
 });

@@ -34,7 +34,7 @@ function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, keepsSnapshots = fa
     leftGraceMs: 6_000,
     startedMs,
     keepsSnapshots,
-    isBusy: () => false,
+    load: () => "idle",
     lags: () => {},
     isDead: () => false,
     copied: () => {},
@@ -44,7 +44,7 @@ function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, keepsSnapshots = fa
   const answer = (to: string, pull: Question) =>
     copyScheduler.pulled(
       to as MemberId,
-      answerPull(pull, { ...nodes.get(to)!, hasTrustedSnapshot: true }, false),
+      answerPull(pull, { ...nodes.get(to)!, hasTrustedSnapshot: true }, "idle"),
       at(nowMs),
     );
   const deliver = (isHeld: (to: string) => boolean) => {

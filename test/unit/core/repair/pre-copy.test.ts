@@ -10,7 +10,7 @@ test("PreCopy.written keeps a key that was read while keys that are never read o
   const hashes = await loadHashes();
   const node = makeFixture(hashes);
   const store = new SegmentStore({ bytesMax: 256 * 1024, segmentBytes: 4096 }, hashes);
-  const callbacks = { isBusy: () => false, isDead: () => false, lags: () => {}, copied: () => {} };
+  const callbacks = { load: () => "idle" as const, isDead: () => false, lags: () => {}, copied: () => {} };
   const noSources = { of: () => [] } as unknown as CopySourceCandidates;
   const preCopy = new PreCopy({ ...node, ...callbacks, store }, noSources);
   const write = (key: string, ms: number) =>

@@ -44,7 +44,7 @@ test("take returns a promoted slot alone, even when no other pull may be sent", 
 
   source.promote(copyOf(4));
 
-  expect([source.hasWork, source.hasDemand]).toEqual([false, true]);
+  expect([source.hasWork(2), source.hasDemand]).toEqual([false, true]);
   expect(pull(2)).toEqual([4]);
 });
 
@@ -55,7 +55,7 @@ test("take returns other slots while as many pulls of promoted ones as possible 
     if (source.hasDemand) pull(1);
   }
 
-  expect([source.hasWork, source.hasDemand]).toEqual([true, false]);
+  expect([source.hasWork(2), source.hasDemand]).toEqual([true, false]);
   expect(pull(5)).toEqual([0, 1]);
 });
 

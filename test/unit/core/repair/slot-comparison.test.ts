@@ -42,7 +42,7 @@ function copy({ own, source }: Pair, { compares = true } = {}): { held: string[]
   const hinted = new Set<string>();
   Object.assign(own.view, { can: () => compares });
   const job = new SlotCopyJob(
-    { ...own, isBusy: () => false, lags: (_, key) => hinted.add(key), isDead: () => false, copied() {} },
+    { ...own, load: () => "idle", lags: (_, key) => hinted.add(key), isDead: () => false, copied() {} },
     {
       ...{ kind: "antiEntropy", ringId: own.ring.id, slots: SLOTS, candidates: () => [source.view.self] },
       ...{ needed: () => 1, enough: () => 1, done() {} },
@@ -54,7 +54,11 @@ function copy({ own, source }: Pair, { compares = true } = {}): { held: string[]
     for (const [, pull] of sent(own.outbox.take())) {
       if (pull.kind !== "pull") continue;
       const used = new PackedKeys();
-      job.pulled(source.view.self, answerPull(pull, { ...source, used, isLegacy: !compares }, true), at(ms));
+      job.pulled(
+        source.view.self,
+        answerPull(pull, { ...source, used, isLegacy: !compares }, "busy"),
+        at(ms),
+      );
       forEachKey(used.bytes, (slot, hash) => own.store.countUse(slot, hash));
     }
   }

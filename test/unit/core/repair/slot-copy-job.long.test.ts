@@ -46,7 +46,7 @@ function makeCopy(over: Partial<CopyJob> = {}, isLegacy = false) {
   const told: [string, string][] = [];
   const lags = (member: MemberId, key: string) => told.push([member, key]);
   const isDead = (copied: Entry) => a.replica.isDead(copied);
-  const copy = new SlotCopyJob({ ...a, isBusy: () => false, lags, isDead, copied: () => {} }, job);
+  const copy = new SlotCopyJob({ ...a, load: () => "idle", lags, isDead, copied: () => {} }, job);
   const pulls: [string, Pull][] = [];
   const queries: [string, string][] = [];
   /** Delivers requests and replies until none are left. Members in `deaf` receive nothing. */
@@ -61,7 +61,7 @@ function makeCopy(over: Partial<CopyJob> = {}, isLegacy = false) {
         if (message.kind !== "pull") continue;
         pulls.push([to, message]);
         if (deaf.includes(to)) continue;
-        const reply = answerPull(message, { ...nodes.get(to)!, isLegacy }, false);
+        const reply = answerPull(message, { ...nodes.get(to)!, isLegacy }, "idle");
         copy.pulled(to as MemberId, isLegacy ? toLegacyReply(reply, message.slots) : reply, at(ms));
       }
     }
@@ -345,7 +345,7 @@ describe("SlotCopyJob", () => {
     for (let index = 0; index < 9_000; index++)
       node("b").store.merge(SLOT, entry({ key: `{k}${index}` }), at(1).wallMs);
     copy.advance(at(1));
-    copy.pulled("b" as MemberId, answerPull(sent(outbox.take())[0]![1] as Pull, node("b"), true), at(1));
+    copy.pulled("b" as MemberId, answerPull(sent(outbox.take())[0]![1] as Pull, node("b"), "busy"), at(1));
     expect(sent(outbox.take())).toHaveLength(1);
 
     for (const ms of [3_000, 4_000]) advance(ms);
@@ -411,17 +411,17 @@ describe("SlotCopyJob", () => {
     if ("isDown" in job) usable.delete("c");
     copy.advance(at(0));
 
-    for (const [index, [, pull]] of sent(outbox.take()).entries()) {
-      outbox.take();
+    for (const ms of [2, 22]) {
+      const [, pull] = sent(outbox.take())[0]!;
       copy.pulled(
         "b" as MemberId,
-        answerPull(pull as Pull, node("b"), !("isIdle" in job)),
-        at(index * 18 + 2),
+        answerPull(pull as Pull, node("b"), "isIdle" in job ? "idle" : "busy"),
+        at(ms),
       );
     }
 
     const isSent = sent(outbox.take()).length > 0;
-    expect(isSent ? 0 : copy.deadline() - at(20).monoMs).toBe(pauseMs);
+    expect(isSent ? 0 : copy.deadline() - at(22).monoMs).toBe(pauseMs);
   });
 
   test("advance compares hundreds of slots in a pull, and fetches the one entry that only the second source has", () => {
@@ -455,21 +455,21 @@ describe("SlotCopyJob", () => {
     const slots = [...Array(500).keys()] as Slot[];
     const { copy, node, outbox } = makeCopy({ slots, candidates: (slot) => lists[slot % 2]! });
     copy.advance(at(0));
-    const [first, other, second] = sent(outbox.take());
+    const [first, other] = sent(outbox.take());
     const answer = ([to, pull]: typeof first & {}, ms: number) =>
-      copy.pulled(to as MemberId, answerPull(pull as Pull, node(to), to === "b"), at(ms));
+      copy.pulled(to as MemberId, answerPull(pull as Pull, node(to), to === "b" ? "busy" : "idle"), at(ms));
     answer(first!, 2);
-    outbox.take();
+    const [second] = sent(outbox.take());
 
-    answer(second!, 20);
-    answer(other!, 20);
+    answer(second!, 22);
+    answer(other!, 22);
 
     expect(sent(outbox.take())).toEqual([]);
-    expect(copy.deadline()).toBe(at(56).monoMs);
+    expect(copy.deadline()).toBe(at(58).monoMs);
   });
 
   test.each([
-    [1, "bb"],
+    [1, "b"],
     [6, "bcd"],
   ])("advance with %i sources sends its first pulls to %s", (count, asked) => {
     const lists = [..."bcdefg"].map((id) => [id as MemberId]);
@@ -606,7 +606,7 @@ test.each([
       after: "",
     } as const;
 
-    const entries = unpackEntries(answerPull(pull, { ...source, isLegacy: true }, true).records);
+    const entries = unpackEntries(answerPull(pull, { ...source, isLegacy: true }, "busy").records);
 
     expect(entries.length).toBeGreaterThan(0);
     expect(entries.length).toBeLessThanOrEqual(Math.min(PULL_ENTRIES_MAX, 2 ** 20 / size));

@@ -112,7 +112,7 @@ test.each([
   expectLinear(
     PULL_ENTRIES_MAX,
     () => {
-      const reply = answerPull({ ...pull, after }, { ...parts, isLegacy: true }, true);
+      const reply = answerPull({ ...pull, after }, { ...parts, isLegacy: true }, "busy");
       for (const { key } of unpackEntries(reply.records)) keys.add(key);
       after = reply.after;
       return reply.outcomes.length === 1;
