@@ -10,7 +10,8 @@
 // - head: JSON that identifies the node and its cluster.
 // - slot: all or part (a piece) of one hash slot. It starts with two entry versions. `floor` is the highest
 //   version ever evicted or removed from the slot. `cleared` is the version up to which `clear` has removed
-//   the slot's entries. The entries follow. A damaged piece loses only its own slot.
+//   the slot's entries. The entries follow (`core/store/packed-entry.ts`). A damaged piece loses only its
+//   own slot.
 // - uses: the key hashes (xxHash32) of entries that precede it in its slot, each as often as its use count.
 //   They only guide eviction, so a damaged frame is skipped. Releases up to 0.8.0 write none.
 // - rules: JSON with the invalidation rules, as known after all slots were written.
@@ -21,8 +22,18 @@
 
 import { xxh32 } from "../base/hashing/xxh32.ts";
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
-import type { Entry, ValueFormat } from "../core/messages/values.ts";
-import { copyKey, copyValue, PackedEntry } from "../core/store/packed-entry.ts";
+import type { Entry } from "../core/messages/values.ts";
+import {
+  copyKey,
+  copyValue,
+  endOfRecord,
+  PackedEntry,
+  RECORD_HEADER_BYTES,
+  readRecord,
+  slotOfRecord,
+  writeLengths,
+  writeStamp,
+} from "../core/store/packed-entry.ts";
 
 export const FORMAT = 1;
 const MAGIC = Buffer.from("RINGHOLD\r\n\u001a\n", "latin1");
@@ -36,8 +47,6 @@ export const END_BYTES = FRAME_HEADER_BYTES + 24;
 const PAYLOAD_BYTES_MAX = 512 * 1024 * 1024;
 
 const SLOT_HEADER_BYTES = 16;
-const ENTRY_HEADER_BYTES = 48;
-const NO_VALUE = 0xffff_ffff;
 /** Frame flag that marks the last frame of a hash slot. A large slot spans several frames. */
 const IS_LAST = 1;
 
@@ -173,8 +182,8 @@ export class FrameBuffer {
 
   entry(entry: Entry): void {
     const { key, value } = entry;
-    this.#reserve(ENTRY_HEADER_BYTES + 3 * key.length + (value?.length ?? 0));
-    const keyBytes = this.#bytes.write(key, this.#at + ENTRY_HEADER_BYTES, "utf8");
+    this.#reserve(RECORD_HEADER_BYTES + 3 * key.length + (value?.length ?? 0));
+    const keyBytes = this.#bytes.write(key, this.#at + RECORD_HEADER_BYTES, "utf8");
     this.#entryHeader(entry, keyBytes, value?.length);
     this.#at += keyBytes;
     if (value === undefined) return;
@@ -184,7 +193,7 @@ export class FrameBuffer {
 
   packed(entry: PackedEntry): void {
     const { keyBytes, valueBytes } = entry;
-    this.#reserve(ENTRY_HEADER_BYTES + keyBytes + (valueBytes ?? 0));
+    this.#reserve(RECORD_HEADER_BYTES + keyBytes + (valueBytes ?? 0));
     this.#entryHeader(entry, keyBytes, valueBytes);
     copyKey(entry, this.#view, this.#at);
     this.#at += keyBytes;
@@ -194,18 +203,9 @@ export class FrameBuffer {
   }
 
   #entryHeader(entry: Omit<Entry, "key" | "value">, keyBytes: number, valueBytes: number | undefined): void {
-    const view = this.#view;
-    const at = this.#at;
-    view.setFloat64(at, entry.version, true);
-    view.setUint32(at + 8, entry.origin, true);
-    view.setUint32(at + 12, entry.opAttempt, true);
-    view.setFloat64(at + 16, entry.expiresAt, true);
-    view.setFloat64(at + 24, entry.opClient, true);
-    view.setFloat64(at + 32, entry.opSeq, true);
-    view.setUint32(at + 40, valueBytes ?? NO_VALUE, true);
-    view.setUint16(at + 44, keyBytes, true);
-    view.setUint16(at + 46, entry.format, true);
-    this.#at = at + ENTRY_HEADER_BYTES;
+    writeStamp(this.#view, this.#at, entry);
+    writeLengths(this.#view, this.#at, keyBytes, valueBytes);
+    this.#at += RECORD_HEADER_BYTES;
   }
 
   endSlot({ slot, isLast, floor, cleared }: Omit<SlotPiece, "count" | "entries">): void {
@@ -333,40 +333,25 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
     const view = this.#view;
     const at = this.#at;
     if (at >= this.#end) return { done: true, value: undefined };
-    checkFormat(at + ENTRY_HEADER_BYTES <= this.#end);
+    checkFormat(at + RECORD_HEADER_BYTES <= this.#end);
     const entry = this.#result.value;
-    entry.version = view.getFloat64(at, true);
-    entry.origin = view.getUint32(at + 8, true);
-    entry.opAttempt = view.getUint32(at + 12, true);
-    entry.expiresAt = view.getFloat64(at + 16, true);
-    entry.opClient = view.getFloat64(at + 24, true);
-    entry.opSeq = view.getFloat64(at + 32, true);
-    const valueBytes = view.getUint32(at + 40, true);
-    entry.keyAt = at + ENTRY_HEADER_BYTES;
-    entry.keyBytes = view.getUint16(at + 44, true);
-    entry.format = view.getUint16(at + 46, true) as ValueFormat; // checked below
-    entry.valueAt = entry.keyAt + entry.keyBytes;
-    entry.valueBytes = valueBytes === NO_VALUE ? undefined : valueBytes;
-    this.#at = entry.valueAt + (entry.valueBytes ?? 0);
-    checkFormat(this.#at <= this.#end && hasValidFields(entry));
+    this.#at = readRecord(entry, at);
+    checkFormat(this.#at <= this.#end && slotOfRecord(view, at) === 0 && hasValidFields(entry));
     return this.#result;
   }
 }
 
 /** Counts the entries of a slot frame by following their length fields. */
 function countEntries(view: DataView): number {
-  const last = view.byteLength - ENTRY_HEADER_BYTES;
+  const last = view.byteLength - RECORD_HEADER_BYTES;
   let count = 0;
-  for (let at = SLOT_HEADER_BYTES; at <= last; count++) {
-    const valueBytes = view.getUint32(at + 40, true);
-    at += ENTRY_HEADER_BYTES + view.getUint16(at + 44, true) + (valueBytes === NO_VALUE ? 0 : valueBytes);
-  }
+  for (let at = SLOT_HEADER_BYTES; at <= last; count++) at = endOfRecord(view, at);
   return count;
 }
 
-function hasValidFields({ version, expiresAt, opClient, opSeq, format }: PackedEntry): boolean {
+function hasValidFields({ version, expiresAt, opClient, opSeq }: PackedEntry): boolean {
   const areCounts = isCount(version) && isCount(expiresAt) && isCount(opClient) && isCount(opSeq);
-  return areCounts && version > 0 && format <= 3;
+  return areCounts && version > 0;
 }
 
 /** Whether the value is a non-negative safe integer. */

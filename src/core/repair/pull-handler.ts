@@ -20,8 +20,8 @@ import type {
 import { REFUSED } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import { Fingerprints } from "../store/fingerprints.ts";
-import type { PackedEntry } from "../store/packed-entry.ts";
-import { RECORD_HEADER_BYTES, RecordWriter } from "../store/packed-records.ts";
+import { type PackedEntry, RECORD_HEADER_BYTES } from "../store/packed-entry.ts";
+import { RecordWriter } from "../store/packed-records.ts";
 import { positionOf } from "../store/slot-walk.ts";
 import type { EntrySink, Store } from "../store/store.ts";
 import type { CopyParts } from "./copy-job.ts";

@@ -1,17 +1,22 @@
 // The entries of a copied slot as one byte array. They go from the source's segments to the receiver's
-// without a string, buffer or object for each. The little-endian layout is part of `pulledSlots`:
-//
-//   version 8, origin 4, opAttempt 4, expiresAt 8, opClient 8, opSeq 8,
-//   value length 4, key length 2, slot and format 2, key, value
+// without a string, buffer or object for each. `packed-entry.ts` has the layout.
 
 import { slotOfKey, slotOfPacked } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
-import type { Entry, ValueFormat } from "../messages/values.ts";
-import { copyKey, copyValue, PackedEntry } from "./packed-entry.ts";
+import type { Entry } from "../messages/values.ts";
+import {
+  copyKey,
+  copyValue,
+  endOfRecord,
+  PackedEntry,
+  RECORD_HEADER_BYTES,
+  readRecord,
+  slotOfRecord,
+  writeLengths,
+  writeStamp,
+} from "./packed-entry.ts";
 import { readUtf8, utf8Length, writeUtf8 } from "./utf8.ts";
 
-export const RECORD_HEADER_BYTES = 48;
-const NO_VALUE = 0xffff_ffff;
 /** A writer allocates buffers up to this size itself. Frames with more records hand theirs back. */
 const OWN_BYTES_MAX = 64 * 1024;
 const FIRST_BYTES = 4 * 1024;
@@ -55,16 +60,8 @@ export class RecordWriter {
     const at = this.length;
     const end = at + RECORD_HEADER_BYTES + keyBytes + (valueBytes ?? 0);
     if (end > this.#bytes.length) this.#grow(end);
-    const view = this.#view;
-    view.setFloat64(at, stamp.version, true);
-    view.setUint32(at + 8, stamp.origin, true);
-    view.setUint32(at + 12, stamp.opAttempt, true);
-    view.setFloat64(at + 16, stamp.expiresAt, true);
-    view.setFloat64(at + 24, stamp.opClient, true);
-    view.setFloat64(at + 32, stamp.opSeq, true);
-    view.setUint32(at + 40, valueBytes ?? NO_VALUE, true);
-    view.setUint16(at + 44, keyBytes, true);
-    view.setUint16(at + 46, (slot << 2) | stamp.format, true);
+    writeStamp(this.#view, at, stamp, slot);
+    writeLengths(this.#view, at, keyBytes, valueBytes);
     this.length = end;
     return at + RECORD_HEADER_BYTES;
   }
@@ -107,25 +104,9 @@ export class RecordReader {
 
   /** Moves to the next record. Returns false if there is no whole one. */
   next(): boolean {
-    const { packed } = this;
-    const { view } = packed;
-    const at = this.#at;
-    if (at + RECORD_HEADER_BYTES > this.#bytes.length) return false;
-    const valueBytes = view.getUint32(at + 40, true);
-    const slotAndFormat = view.getUint16(at + 46, true);
-    packed.version = view.getFloat64(at, true);
-    packed.origin = view.getUint32(at + 8, true);
-    packed.opAttempt = view.getUint32(at + 12, true);
-    packed.expiresAt = view.getFloat64(at + 16, true);
-    packed.opClient = view.getFloat64(at + 24, true);
-    packed.opSeq = view.getFloat64(at + 32, true);
-    packed.format = (slotAndFormat & 3) as ValueFormat; // two bits: 0 to 3
-    packed.keyAt = at + RECORD_HEADER_BYTES;
-    packed.keyBytes = view.getUint16(at + 44, true);
-    packed.valueAt = packed.keyAt + packed.keyBytes;
-    packed.valueBytes = valueBytes === NO_VALUE ? undefined : valueBytes;
-    this.slot = (slotAndFormat >> 2) as Slot;
-    const end = packed.valueAt + (packed.valueBytes ?? 0);
+    if (this.#at + RECORD_HEADER_BYTES > this.#bytes.length) return false;
+    const end = readRecord(this.packed, this.#at);
+    this.slot = slotOfRecord(this.packed.view, this.#at);
     if (end <= this.#bytes.length) this.#at = end;
     return end <= this.#bytes.length;
   }
@@ -144,12 +125,9 @@ export function recordsBySlot(bytes: Uint8Array): SlotRecords[] {
   const runs: SlotRecords[] = [];
   for (let at = 0; at < bytes.length; ) {
     const start = at;
-    const slot = (view.getUint16(at + 46, true) >> 2) as Slot;
+    const slot = slotOfRecord(view, at);
     let count = 0;
-    for (; at < bytes.length && view.getUint16(at + 46, true) >> 2 === slot; count++) {
-      const valueBytes = view.getUint32(at + 40, true);
-      at += RECORD_HEADER_BYTES + view.getUint16(at + 44, true) + (valueBytes === NO_VALUE ? 0 : valueBytes);
-    }
+    for (; at < bytes.length && slotOfRecord(view, at) === slot; count++) at = endOfRecord(view, at);
     runs.push({ slot, count, bytes: bytes.subarray(start, at) });
   }
   return runs;
