@@ -43,7 +43,6 @@ import {
   FINGERPRINTS,
   FOLLOW,
   FOLLOW_RULES,
-  GRADUAL_JOINS,
   HASH_ORDER,
   HEADS,
   INVALIDATE_UP_TO,
@@ -131,7 +130,7 @@ const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /** The list in a hello is full, so these capabilities follow in a field that releases up to 0.8.0 ignore. */
-const APPENDED: readonly string[] = [FINGERPRINTS, VERSION_LANES, KEEP_PLACE, PACKED_COPIES, GRADUAL_JOINS];
+const APPENDED: readonly string[] = [FINGERPRINTS, VERSION_LANES, KEEP_PLACE, PACKED_COPIES];
 
 /**
  * The optional features (capabilities) that this release supports. A connection uses those that both ends

@@ -4,7 +4,6 @@ import { isInRing } from "../../src/core/messages/members.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import type { NodeFactory } from "./world/node-process.ts";
-import { RELEASE_0_9 } from "./world/releases.ts";
 import { createCoreNode } from "./world/subjects.ts";
 import { World } from "./world/world.ts";
 
@@ -55,22 +54,6 @@ describe("A change of the ring", () => {
 
     state.isStuck = false;
     world.await("the joiner to be in", () => membersSeenBy(world, "n1").join() === "n1,n3,n4,n5", 120_000);
-  });
-
-  test.each([
-    ["one at a time", undefined, [4, 5, 6]],
-    ["together beside 0.9.0, which plans that", RELEASE_0_9, [6]],
-  ])("adds three nodes that start at once %s", (_name, release, sizes) => {
-    const world = new World({ seed: 1, hashes });
-    world.release = release;
-    world.bootCluster(3);
-    world.release = undefined;
-    const seen = new Set<number>();
-
-    for (const id of ["n4", "n5", "n6"]) world.startNode(id);
-    for (let ms = 0; ms < 5_000 && !seen.add(membersSeenBy(world, "n1").length).has(6); ms++) world.run(1);
-
-    expect([...seen].filter((size) => size > 3)).toEqual(sizes);
   });
 
   test.each([

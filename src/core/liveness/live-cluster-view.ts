@@ -13,7 +13,7 @@ import { type ClusterView, majorityOf, sourcesNeeded } from "../cluster/cluster-
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { Membership } from "../membership/membership.ts";
 import { isAwaited, isOut } from "../membership/record-merge.ts";
-import { GRADUAL_JOINS, MERGE, RECOVERY, ZONE_GROUPS } from "../messages/capabilities.ts";
+import { MERGE, RECOVERY, ZONE_GROUPS } from "../messages/capabilities.ts";
 import { isInRing, type MemberRecord } from "../messages/members.ts";
 import { hasMajority, planOf, type RingPlan } from "../rebalance/ring-change.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -75,8 +75,8 @@ export class LiveClusterView implements ClusterView {
   #needsFormers = false;
   /** Members that restarted recently. Each has the last time at which it was still copying its data. */
   readonly #restarted = new Map<MemberId, number>();
-  /** The rules with which the plan was made, of those that every node must have. */
-  #planRules = { hasZoneGroups: true, hasGradualJoins: true };
+  /** Whether the plan was made with zone groups. */
+  #hasZoneGroups = true;
   #viewVersion = -1;
   #hasTable = false;
   #isSettled = false;
@@ -229,32 +229,27 @@ export class LiveClusterView implements ClusterView {
   /** Records the capabilities that a member sent when a data link opened. */
   introduced(member: MemberId, capabilities: readonly string[] | "all"): void {
     this.#capabilities.set(member, capabilities);
-    this.#reviewPlanRules();
+    this.#reviewZoneGroups();
   }
 
   /** The last data link to the member closed. A ring member's capabilities are kept, since it may return. */
   parted(member: MemberId): void {
     if (this.isMember(member)) return;
     this.#capabilities.delete(member);
-    this.#reviewPlanRules();
+    this.#reviewZoneGroups();
   }
 
-  #reviewPlanRules(): void {
+  #reviewZoneGroups(): void {
     // No record need change after the last member's upgrade, so make the next refresh plan again.
-    const { hasZoneGroups, hasGradualJoins } = this.#planRules;
-    if (
-      hasZoneGroups !== this.#canAllPlan(ZONE_GROUPS) ||
-      hasGradualJoins !== this.#canAllPlan(GRADUAL_JOINS)
-    )
-      this.#viewVersion = -1;
+    if (this.#hasZoneGroups !== this.#canGroupZones()) this.#viewVersion = -1;
   }
 
-  /** Whether all nodes that must agree on the plan have the capability: live members and joining nodes. */
-  #canAllPlan(capability: string): boolean {
+  /** Whether all nodes that must agree on the plan can group zones: joining ones too, but no dead ones. */
+  #canGroupZones(): boolean {
     return this.membership
       .records()
       .every(
-        ({ id, liveness, ringState }) => liveness === "dead" || isOut(ringState) || this.can(id, capability),
+        ({ id, liveness, ringState }) => liveness === "dead" || isOut(ringState) || this.can(id, ZONE_GROUPS),
       );
   }
 
@@ -387,7 +382,7 @@ export class LiveClusterView implements ClusterView {
     this.#parts.slots.reset();
     this.#rings.reset();
     this.#capabilities.forgetAnswers();
-    this.#reviewPlanRules();
+    this.#reviewZoneGroups();
     this.#seen = new Map();
     this.#listener.ringForgotten(now);
     this.#boots.start(boot, now);
@@ -400,24 +395,21 @@ export class LiveClusterView implements ClusterView {
     if (ring === undefined) return;
     this.#needsFormers = true;
     this.#capabilities.forgetAnswers();
-    this.#reviewPlanRules();
+    this.#reviewZoneGroups();
     this.#listener.ringChanged(ring, this.#rings.previous, now);
   }
 
   /** Computes the ring that the pending change would produce, so that its members can copy slots early. */
   #planRing(records: readonly MemberRecord[], now: Now): void {
     const { replicas } = this.#parts.options;
-    this.#planRules = {
-      hasZoneGroups: this.#canAllPlan(ZONE_GROUPS),
-      hasGradualJoins: this.#canAllPlan(GRADUAL_JOINS),
-    };
+    this.#hasZoneGroups = this.#canGroupZones();
     const plan =
       this.#rings.current === undefined
         ? undefined
         : planOf(records, replicas, this.#rings.current.id, {
             isGradual: this.allSupport(RECOVERY),
             hasProbation: this.allSupport(MERGE),
-            ...this.#planRules,
+            hasZoneGroups: this.#hasZoneGroups,
           });
     this.#rings.setPlan(plan);
     const isMember = this.#rings.planned?.has(this.self) === true;

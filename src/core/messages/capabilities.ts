@@ -123,9 +123,6 @@ export const FINGERPRINTS = "fingerprints";
 /** The node answers a pull with packed records, and takes such a reply (`store/packed-records.ts`). */
 export const PACKED_COPIES = "packed-copies";
 
-/** The node plans a large scale-out as several ring changes (`rebalance/ring-change.ts`). */
-export const GRADUAL_JOINS = "gradual-joins";
-
 /** The node keeps the place of a member that says that it is saving or loading its snapshot. */
 export const KEEP_PLACE = "keep-place";
 

@@ -4,8 +4,8 @@
 // **Plan.** The plan is a function of the member records, so all members compute the same one:
 // - Members are removed if they are condemned (dead for too long), or are alive and asked to leave.
 // - Members that asked for another weight or zone get it. Uneven zones are grouped (`ring/zone-groups.ts`).
-// - New members join, a few in each change ({@link joinsPerChange}), or any number while the ring is smaller
-//   than the replication factor. So a new cluster reaches full replication at once.
+// - New members join: at most as many as the ring already has, or any number while the ring is smaller than
+//   the replication factor. So a new cluster reaches full replication at once.
 // - New members on probation (`probation.ts`) join only where the ring needs them. If nothing else is to be
 //   done, their join is planned and pre-copied, but not enacted.
 // - If every member holds every slot, only a minority is replaced at a time, so that each slot keeps a
@@ -80,8 +80,6 @@ export interface PlanRules {
   readonly hasProbation?: boolean;
   /** Whether to group uneven zones. @default false */
   readonly hasZoneGroups?: boolean;
-  /** Whether a change grows the ring by at most a third, instead of doubling it. @default false */
-  readonly hasGradualJoins?: boolean;
 }
 
 /** The membership state from which a node decides the next step of a ring change. */
@@ -110,7 +108,7 @@ export function planOf(
   records: readonly MemberRecord[],
   replicas: number,
   ringId: RingId | "",
-  { isGradual = false, hasProbation = false, hasZoneGroups = false, hasGradualJoins = false }: PlanRules = {},
+  { isGradual = false, hasProbation = false, hasZoneGroups = false }: PlanRules = {},
 ): RingPlan | undefined {
   const staying = records.filter(isStaying);
   const leaving = records.filter((record) => isInRing(record.ringState) && !isStaying(record));
@@ -133,11 +131,10 @@ export function planOf(
   });
   const ready = [...proven, ...probationers.slice(0, admitted)];
   const swaps = hasProbation ? swapsPerChange({ staying, leaving, ready }, replicas) : 0;
-  const joins = joinsPerChange(
-    { staying: staying.length, leaving: leaving.length, replicas },
-    hasGradualJoins,
+  const joining = ready.slice(
+    0,
+    swaps || (staying.length < replicas ? room : Math.min(room, staying.length)),
   );
-  const joining = ready.slice(0, swaps || Math.min(room, joins));
   const withPlaces = (plan: RingPlan): RingPlan => {
     if (!isWhole) return plan;
     return withMoves(
@@ -206,22 +203,6 @@ export function hasMajority(view: Pick<RingChangeView, "records" | "isReachable"
 /** The arbiter, which applies ring changes: the live ring member with the lowest ID. */
 export function arbiterOf(records: readonly MemberRecord[]): MemberId | undefined {
   return aliveById(records.filter(({ ringState }) => isInRing(ringState)))[0]?.id;
-}
-
-/**
- * How many nodes one change may add. A slot whose new replicas are not a minority has no quorum until they
- * are in sync, and its calls wait. Growth by a third does that to a sixth of the slots at most, and to none
- * in a ring of under six; doubling does it to half. Smaller steps would move much more data.
- */
-function joinsPerChange(
-  { staying, leaving, replicas }: Record<"staying" | "leaving" | "replicas", number>,
-  isGradual: boolean,
-): number {
-  if (staying < replicas) return Number.POSITIVE_INFINITY;
-  const minority = replicas - majorityOf(replicas);
-  // Without a minority, even one new replica costs a slot its quorum.
-  if (!isGradual || minority === 0) return staying;
-  return Math.min(staying, Math.max(minority, leaving, Math.floor(staying / 3)));
 }
 
 /**

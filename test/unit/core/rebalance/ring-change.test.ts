@@ -308,28 +308,6 @@ test.each([
   ]);
 });
 
-test.each([
-  { members: 2, leaving: 0, replicas: 3, added: 12 },
-  { members: 3, leaving: 0, replicas: 3, added: 1 },
-  { members: 5, leaving: 0, replicas: 3, added: 1 },
-  { members: 9, leaving: 0, replicas: 3, added: 3 },
-  { members: 5, leaving: 0, replicas: 5, added: 2 },
-  { members: 5, leaving: 2, replicas: 3, added: 2 },
-  { members: 3, leaving: 0, replicas: 2, added: 3 },
-  { members: 3, leaving: 0, replicas: 3, added: 3, hasGradualJoins: false },
-])("planOf adds $added of 12 nodes to $members members with $replicas replicas, if $leaving leave", (row) => {
-  const records = [
-    ...Array.from({ length: row.members }, (_, index) =>
-      member(`m${index}`, index < row.leaving ? LEAVING : {}),
-    ),
-    ...Array.from({ length: 12 }, (_, index) => member(`z${index}`, { ringState: "joining" })),
-  ];
-
-  const plan = planOf(records, row.replicas, NOW, { hasGradualJoins: row.hasGradualJoins ?? true });
-
-  expect(plan?.changes.filter(({ ringState }) => ringState === "warming")).toHaveLength(row.added);
-});
-
 describe("a gradual shrink", () => {
   const kept = (records: readonly MemberRecord[]) =>
     planOf(records, 3, NOW, { isGradual: true })?.members.map(({ id }) => id);
