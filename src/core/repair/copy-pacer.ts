@@ -44,6 +44,15 @@ export interface PacedReply {
   readonly loads: readonly ClientLoad[];
 }
 
+export type Pace = Pick<CopyPacer, "nextMs" | "pullsPerSource" | "slotsWanted">;
+
+/** For slots without a quorum. Their calls are waiting, so a smaller window would only prolong the wait. */
+export const UNPACED: Pace = {
+  nextMs: Number.NEGATIVE_INFINITY,
+  pullsPerSource: 2,
+  slotsWanted: PULL_SLOTS_MAX,
+};
+
 export class CopyPacer {
   #windowBytes = WINDOW_BYTES_MIN;
   #inFlightBytes = 0;

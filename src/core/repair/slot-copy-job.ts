@@ -22,7 +22,7 @@ import { recordsBySlot, type SlotRecords, unpackEntries } from "../store/packed-
 import { SlotWalk, STEP_ENTRIES_MAX, walkHashes } from "../store/slot-walk.ts";
 import type { EntryHead } from "../store/store.ts";
 import { type CopyJob, type CopyParts, type ResolvedCopyJob, resolveCopyJob } from "./copy-job.ts";
-import { CopyPacer } from "./copy-pacer.ts";
+import { CopyPacer, type Pace, UNPACED } from "./copy-pacer.ts";
 import { KeyFingerprints } from "./key-fingerprints.ts";
 import { fromLegacyReply } from "./legacy-pull-replies.ts";
 import { ANSWER, type Asked, PullQueue } from "./pull-queue.ts";
@@ -37,7 +37,7 @@ const SOURCE_REST_MS = 100;
 const ASK_AGAIN_MS = 1_000;
 /** The retry interval for a slot that could not be copied yet, if a client request is waiting for it. */
 const ASK_AGAIN_DEMANDED_MS = 50;
-/** How many slots one step queues at their sources; a quarter as many while this node has clients. */
+/** How many slots one step queues at their sources: more if they are urgent, and fewer beside clients. */
 const ASSIGNED_SLOTS_MAX = 512;
 /** Slots without a quorum get all the time, but a source that stalls them must not hold up the rest. */
 const URGENT_ROUNDS_MAX = 10;
@@ -224,6 +224,8 @@ export class SlotCopyJob {
   }
 
   #slotsPerStep(now: Now): number {
+    const next = this.#toBegin.at(-1);
+    if (next !== undefined && this.#job.isUrgent(next)) return 4 * ASSIGNED_SLOTS_MAX;
     return this.#parts.load(now) === "idle" ? ASSIGNED_SLOTS_MAX : ASSIGNED_SLOTS_MAX / 4;
   }
 
@@ -311,10 +313,14 @@ export class SlotCopyJob {
     return this.#unmatched.replied(from, reply, now);
   }
 
+  get #pace(): Pace {
+    return this.#urgent > 0 ? UNPACED : this.#pacer;
+  }
+
   #dueMs(source: PullQueue): number {
     if (source.hasDemand) return Number.NEGATIVE_INFINITY;
-    const hasWork = source.hasWork(this.#pacer.pullsPerSource);
-    return hasWork ? Math.max(source.restsUntilMs, this.#pacer.nextMs) : Number.POSITIVE_INFINITY;
+    const { pullsPerSource, nextMs } = this.#pace;
+    return source.hasWork(pullsPerSource) ? Math.max(source.restsUntilMs, nextMs) : Number.POSITIVE_INFINITY;
   }
 
   /** Of the members that can be pulled from now, the one that was asked longest ago. */
@@ -330,7 +336,7 @@ export class SlotCopyJob {
     const { store, view, outbox, nextId } = this.#parts;
     const { ringId, kind, isOfLoaded } = this.#job;
     const { hasDemand, member } = source;
-    const due = source.take(this.#pacer.slotsWanted);
+    const due = source.take(this.#pace.slotsWanted);
     const after = due[0]!.partial?.after ?? "";
     const compares = view.can(member, FINGERPRINTS);
     // A slot that clients wait for is being written and so differs. Listing it at once saves a round trip.

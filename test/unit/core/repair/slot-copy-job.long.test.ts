@@ -405,13 +405,13 @@ describe("SlotCopyJob", () => {
     ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
     ["an idle source", { isPlanned: true, isIdle: true }, 0],
   ])("pulled sets the pause after a reply that is 18 ms late for %s", (_, job, pauseMs) => {
-    const slots = [...Array(500).keys()] as Slot[];
+    const slots = [...Array(5_000).keys()] as Slot[];
     const { copy, node, outbox, usable } = makeCopy({ ...job, slots, needed: () => 1 });
     if (!("isSame" in job)) fill(node("b"));
     if ("isDown" in job) usable.delete("c");
-    copy.advance(at(0));
+    for (let ms = 0; ms < 10; ms++) copy.pump(at(ms));
 
-    for (const ms of [2, 22]) {
+    for (const ms of [10, 38]) {
       const [, pull] = sent(outbox.take())[0]!;
       copy.pulled(
         "b" as MemberId,
@@ -421,7 +421,7 @@ describe("SlotCopyJob", () => {
     }
 
     const isSent = sent(outbox.take()).length > 0;
-    expect(isSent ? 0 : copy.deadline() - at(22).monoMs).toBe(pauseMs);
+    expect(isSent ? 0 : copy.deadline() - at(38).monoMs).toBe(pauseMs);
   });
 
   test("advance compares hundreds of slots in a pull, and fetches the one entry that only the second source has", () => {
@@ -466,6 +466,14 @@ describe("SlotCopyJob", () => {
 
     expect(sent(outbox.take())).toEqual([]);
     expect(copy.deadline()).toBe(at(58).monoMs);
+  });
+
+  test("advance asks for the most slots that a pull can have if they have no quorum", () => {
+    const { copy, outbox } = makeCopy({ slots: allSlots(), isUrgent: () => true });
+
+    copy.advance(at(0));
+
+    expect(sent(outbox.take()).map(([, pull]) => (pull as Pull).slots.length)).toEqual([1_024, 1_024]);
   });
 
   test.each([
@@ -557,17 +565,17 @@ describe("SlotCopyJob", () => {
   });
 
   test("demand gets a slot copied once, ahead of the slots that are not queued yet", () => {
-    const slots = [...Array(2_000).keys()] as Slot[];
+    const slots = [...Array(8_000).keys()] as Slot[];
     const { copy, done, advance } = makeCopy({ slots, isUrgent: () => true });
     advance(1);
 
-    copy.demand(1_999 as Slot);
+    copy.demand(7_999 as Slot);
     advance(2);
-    expect(done).toContainEqual([1_999, 2]);
+    expect(done).toContainEqual([7_999, 2]);
     expect(copy.isDone).toBe(false);
     for (const ms of [3, 4]) advance(ms);
 
-    expect(done).toHaveLength(2_000);
+    expect(done).toHaveLength(8_000);
   });
 
   test("copies a slot's eviction floor and cleared version from its source", () => {
