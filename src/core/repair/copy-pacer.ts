@@ -7,8 +7,8 @@
 // - While either node has clients, the job takes only a *share* of the time: it pauses after each reply, for
 //   a multiple of the delay beyond the target. If they wait (`node/admission-control.ts`), all delay counts.
 //
-// With clients, the target starts at zero and rises with the bytes copied. A small copy or a comparison ends
-// soon even at a gentle pace, and its code is cold. Only a large copy is worth making calls wait.
+// With clients, the target depends on the expected size of the copy. A small copy or a comparison ends soon
+// even at a gentle pace, and its code is cold. Only a large copy is worth making calls wait.
 
 import { invariant } from "../../base/invariants.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
@@ -27,8 +27,8 @@ const PULL_SLOTS_MAX = SLOTS_MAX;
 /** The first pulls are small, to measure the round-trip time and the size of slots. */
 const FIRST_SLOTS = 4;
 const TARGET_DELAY_MS_MAX = 20;
-/** The target rises by a millisecond with each such amount copied. */
-const BYTES_PER_TARGET_MS = 1024 * 1024;
+/** The target rises by a millisecond with each such amount that the job is expected to copy. */
+const BYTES_PER_TARGET_MS = 2 * 1024 * 1024;
 /** The pause as a multiple of the delay, which leaves a busy node two thirds of its time. */
 const PAUSE_PER_DELAY = 2;
 /** A longer pause would answer a stall rather than load. */
@@ -54,12 +54,18 @@ export const UNPACED: Pace = {
 };
 
 export class CopyPacer {
+  readonly #jobSlots: number;
   #windowBytes = WINDOW_BYTES_MIN;
   #inFlightBytes = 0;
   #copiedBytes = 0;
+  #answeredSlots = 0;
   /** The expected size of a slot, from the last reply. */
   #slotBytes = WINDOW_BYTES_MIN / PULLS_PER_WINDOW / FIRST_SLOTS;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(jobSlots: number) {
+    this.#jobSlots = jobSlots;
+  }
 
   /** When the next pull may be sent (monotonic ms); `Infinity` while the window is full. */
   get nextMs(): number {
@@ -95,9 +101,10 @@ export class CopyPacer {
     const seen = SLOT_BYTES + bytes / Math.max(1, slots);
     this.#slotBytes = Math.max(seen, this.#slotBytes / (1 + slots));
     this.#copiedBytes += bytes;
+    this.#answeredSlots += slots;
+    const expectedBytes = this.#copiedBytes * Math.max(1, this.#jobSlots / (1 + this.#answeredSlots));
     const isIdle = loads.every((load) => load === "idle");
-    const earnedMs = isIdle ? Infinity : this.#copiedBytes / BYTES_PER_TARGET_MS;
-    const targetMs = Math.min(TARGET_DELAY_MS_MAX, earnedMs);
+    const targetMs = Math.min(TARGET_DELAY_MS_MAX, isIdle ? Infinity : expectedBytes / BYTES_PER_TARGET_MS);
     // Each of a window's replies reports the same delay, so each makes only a part of the change.
     const change =
       Math.max(0.5, delayMs === 0 ? 2 : Math.min(2, targetMs / delayMs)) ** (1 / PULLS_PER_WINDOW);

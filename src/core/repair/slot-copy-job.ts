@@ -61,7 +61,7 @@ export class SlotCopyJob {
   readonly #entries: PulledEntries;
   readonly #unmatched: StaleValueCheck;
   readonly #walks = new SlotWalkQueue();
-  readonly #pacer = new CopyPacer();
+  readonly #pacer: CopyPacer;
   /** The unfinished slots that were begun or demanded. Creating all at once would stall clients. */
   readonly #copies = new Map<Slot, SlotCopy>();
   /** A 1 for each slot of the job that has no entry in {@link #copies} yet. */
@@ -90,6 +90,7 @@ export class SlotCopyJob {
   constructor(parts: CopyParts, job: CopyJob) {
     this.#parts = parts;
     this.#job = resolveCopyJob(job);
+    this.#pacer = new CopyPacer(job.slots.length);
     this.#entries = new PulledEntries(parts, this.#job, {
       copiedFrom: (slot) => this.#sourcesOf(slot).filter(({ answers }) => answers[slot] === ANSWER.copied),
       hasCopied: (slot, member) => this.hasCopied(slot, member),

@@ -3,7 +3,7 @@ import type { ClientLoad } from "../../../../src/core/messages/replicas.ts";
 import { CopyPacer } from "../../../../src/core/repair/copy-pacer.ts";
 
 /** A pacer after 30 replies of slots of this size. */
-function pacerAfter({ slotBytes = 0, delayMs = 0, load = "idle" }, pacer = new CopyPacer()): CopyPacer {
+function pacerAfter({ slotBytes = 0, delayMs = 0, load = "idle" }, pacer = new CopyPacer(12_288)): CopyPacer {
   for (let count = 0; count < 30; count++) {
     const slots = pacer.slotsWanted;
     pacer.answered({ bytes: slots * slotBytes, slots, delayMs, loads: ["idle", load as ClientLoad] }, 0);
@@ -18,7 +18,7 @@ function pullsInWindow(pacer: CopyPacer, slots = pacer.slotsWanted): number {
 }
 
 test("slotsWanted is small before the first reply", () => {
-  expect(new CopyPacer().slotsWanted).toBe(4);
+  expect(new CopyPacer(12_288).slotsWanted).toBe(4);
 });
 
 test.each([
@@ -72,3 +72,17 @@ test("slotsWanted stays small in a comparison beside clients, and grows without 
 
   expect([slotsWanted("serving"), slotsWanted("idle")]).toEqual([256, 1_024]);
 });
+
+test.each([
+  [1_000, 24],
+  [10_000, 0],
+])(
+  "the first reply with slots of %i bytes, 18 ms late beside clients, pauses for %i ms",
+  (slotBytes, pauseMs) => {
+    const pacer = new CopyPacer(12_288);
+
+    pacer.answered({ bytes: 100 * slotBytes, slots: 100, delayMs: 18, loads: ["serving"] }, 0);
+
+    expect(pacer.nextMs).toBe(pauseMs);
+  },
+);
