@@ -1,6 +1,6 @@
 // Tests how one node (`a`) schedules the copying of missing slot data from real replicas.
 
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
@@ -463,6 +463,22 @@ describe("CopyScheduler", () => {
     plan();
 
     expect(sent(outbox.take())).toEqual([]);
+  });
+
+  test.each([
+    ["one source", "d", 1],
+    ["two sources", "de", 2],
+  ])("preCopy asks %s for each slot if the planned ring adds %s", (_, added, sources) => {
+    const { copyScheduler, slots, outbox, run, now } = makeScheduler();
+    const peer = vi.spyOn(outbox, "peer");
+    const planned = ringOf([...MEMBERS, ...added]);
+    slots.reset();
+
+    copyScheduler.preCopy(planned, now());
+    run(2);
+
+    const asked = peer.mock.calls.flatMap(([, message]) => (message.kind === "pull" ? message.slots : []));
+    expect(asked.length).toBe(sources * planned.slotsReplicatedBy("a" as MemberId));
   });
 
   test("preCopy pulls nothing for a new plan whose slots it has copied for the last one", () => {
