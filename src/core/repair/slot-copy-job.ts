@@ -314,13 +314,13 @@ export class SlotCopyJob {
     return this.#unmatched.replied(from, reply, now);
   }
 
-  get #pace(): Pace {
+  #pace(): Pace {
     return this.#urgent > 0 ? UNPACED : this.#pacer;
   }
 
   #dueMs(source: PullQueue): number {
     if (source.hasDemand) return Number.NEGATIVE_INFINITY;
-    const { pullsPerSource, nextMs } = this.#pace;
+    const { pullsPerSource, nextMs } = this.#pace();
     return source.hasWork(pullsPerSource) ? Math.max(source.restsUntilMs, nextMs) : Number.POSITIVE_INFINITY;
   }
 
@@ -337,7 +337,7 @@ export class SlotCopyJob {
     const { store, view, outbox, nextId } = this.#parts;
     const { ringId, kind, isOfLoaded } = this.#job;
     const { hasDemand, member } = source;
-    const due = source.take(this.#pace.slotsWanted);
+    const due = source.take(this.#pace().slotsWanted);
     const after = due[0]!.partial?.after ?? "";
     const compares = view.can(member, FINGERPRINTS);
     // A slot that clients wait for is being written and so differs. Listing it at once saves a round trip.
