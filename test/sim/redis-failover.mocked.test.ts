@@ -133,7 +133,8 @@ test("The check after a stall ends after one round beside a client that sends 4 
   stalls.noteStall(5_000);
   stalls.noteInput(80_000);
 
-  // This timer is due just after that of the first round.
+  // The first round sets its timer in a later microtask, so that this one is due just after it.
+  await nextTurn();
   await sleep(20);
   for (let turn = 0; turn < 4; turn++) await nextTurn();
 

@@ -559,8 +559,8 @@ export const CONTROLS: readonly Control[] = [
     name: "no-promise",
     title: "a replica forgets at once what it has promised",
     overrides: { createNode: createWith(PromiseBreaker) },
-    scenario: "changes",
-    catches: ["changes are linearizable"],
+    scenario: "slow-rounds",
+    catches: ["changes are linearizable", "increment lost"],
   },
   {
     name: "no-lease",
