@@ -35,7 +35,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "no-lease": 3,
   "hasty-founder": 5,
   "reversed-events": 10,
-  "no-promise": 3,
+  "no-promise": 2,
   "silent-bypass": 7,
   "no-clear-ids": 18,
   "hasty-replica": 3,
