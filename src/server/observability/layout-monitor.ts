@@ -27,7 +27,7 @@ export class LayoutMonitor {
 
   noteMemory(member: MemberId, bytes: number): void {
     this.#memory.set(member, bytes);
-    this.#review(this.#plannedChange() ?? this.#incomplete);
+    this.#review(this.#plannedChange());
   }
 
   /** Drops the budget of a member whose data link has closed. */
@@ -49,8 +49,9 @@ export class LayoutMonitor {
     if (change?.to !== this.#reviewed) this.#review(change);
   }
 
-  #review(change: PlannedChange | undefined): void {
-    this.#reviewed = change?.to;
+  #review(planned: PlannedChange | undefined): void {
+    this.#reviewed = planned?.to;
+    const change = planned ?? this.#incomplete;
     if (change !== undefined) this.#incomplete = this.#knowsBudgets(change.to) ? undefined : change;
     const cost = change === undefined ? "" : this.#costOf(change);
     if (cost !== "" && cost !== this.#warning)
