@@ -52,6 +52,11 @@ export class PullQueue {
     return this.#demanded.size > 0 && this.inFlight.length < PULLS_MAX;
   }
 
+  /** The first of the slots that were queued ahead of the others. */
+  get firstAhead(): SlotCopy | undefined {
+    return this.#ahead.values().next().value;
+  }
+
   /** Whether another pull can be sent, if the window has room. */
   hasWork(pacedMax: number): boolean {
     const paced = this.inFlight.reduce((sum, { bytes }) => sum + Math.sign(bytes), 0);

@@ -314,13 +314,13 @@ export class SlotCopyJob {
     return this.#unmatched.replied(from, reply, now);
   }
 
-  #pace(): Pace {
-    return this.#urgent > 0 ? UNPACED : this.#pacer;
+  #pace({ firstAhead }: PullQueue): Pace {
+    return firstAhead !== undefined && this.#job.isUrgent(firstAhead.slot) ? UNPACED : this.#pacer;
   }
 
   #dueMs(source: PullQueue): number {
     if (source.hasDemand) return Number.NEGATIVE_INFINITY;
-    const { pullsPerSource, nextMs } = this.#pace();
+    const { pullsPerSource, nextMs } = this.#pace(source);
     return source.hasWork(pullsPerSource) ? Math.max(source.restsUntilMs, nextMs) : Number.POSITIVE_INFINITY;
   }
 
@@ -337,7 +337,7 @@ export class SlotCopyJob {
     const { store, view, outbox, nextId } = this.#parts;
     const { ringId, kind, isOfLoaded } = this.#job;
     const { hasDemand, member } = source;
-    const due = source.take(this.#pace().slotsWanted);
+    const due = source.take(this.#pace(source).slotsWanted);
     const after = due[0]!.partial?.after ?? "";
     const compares = view.can(member, FINGERPRINTS);
     // A slot that clients wait for is being written and so differs. Listing it at once saves a round trip.
@@ -386,7 +386,7 @@ export class SlotCopyJob {
       return true;
     }
     this.#refreshSources();
-    const loads = isHurried || this.#urgent > 0 ? [] : [reply.load, this.#parts.load(now)];
+    const loads = isHurried || slots.some(this.#job.isUrgent) ? [] : [reply.load, this.#parts.load(now)];
     const delayMs = source.answered(asked, now.monoMs);
     this.#pacer.release(asked.bytes);
     this.#pacer.answered({ bytes: reply.records.length, slots: slotsDone, delayMs, loads }, now.monoMs);

@@ -476,6 +476,22 @@ describe("SlotCopyJob", () => {
     expect(sent(outbox.take()).map(([, pull]) => (pull as Pull).slots.length)).toEqual([1_024, 1_024]);
   });
 
+  test("advance paces the slots with a quorum while a source stalls one without", () => {
+    const lists = [..."bc"].map((id) => [id as MemberId]);
+    const { pulls, advance } = makeCopy({
+      slots: allSlots(),
+      candidates: (slot) => lists[Math.sign(slot)]!,
+      isUrgent: (slot) => slot === 0,
+    });
+
+    for (let ms = 100; ms <= 1_100; ms += 100) advance(ms, ["b", "c"]);
+
+    expect(pulls.map(([to, { slots }]) => [to, slots.length])).toEqual([
+      ["b", 1],
+      ["c", 4],
+    ]);
+  });
+
   test.each([
     [1, "b"],
     [6, "bcd"],
