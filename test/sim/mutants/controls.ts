@@ -609,7 +609,7 @@ export const CONTROLS: readonly Control[] = [
     name: "sure-teller",
     title: "a node that is cut off vouches for values that others have changed",
     overrides: { createNode: createWith(tellerOf({ ageMs: 0 })), hasNearReaders: true },
-    scenario: "one-way",
+    scenario: "partition",
     catches: ["near values are as young as promised"],
   },
   {
