@@ -140,7 +140,7 @@ describe("ringhold", () => {
     ],
     ["a secret too short", ["node"], { RINGHOLD_SECRET: "hush-hush" }, /RINGHOLD_SECRET must be from 16/],
   ])("exits 2 with one line when given %s", async (_name, args, env, line) => {
-    const { code, stdout, stderr } = await ringhold(args, { env });
+    const { code, stdout, stderr } = await ringhold(args, { env, cwd: root });
 
     expect(stderr).toMatch(line);
     expect(stderr.trim().split("\n")).toHaveLength(1);
