@@ -72,7 +72,7 @@ export class Call implements Alarmed, QueuedCall {
   /** The latest attempt, while the call is waiting for its reply. */
   current: Attempt | undefined;
   /** When the current attempt times out. */
-  attemptEndsMs = 0;
+  attemptEndsMs: number;
   /** The unanswered attempts. The first has its own field, so that most calls allocate no array. */
   #first: Attempt | undefined;
   #others: Attempt[] | undefined;
@@ -83,9 +83,9 @@ export class Call implements Alarmed, QueuedCall {
   queueBefore: QueuedCall | undefined;
   queueAfter: QueuedCall | undefined;
   /** When the call entered its link's queue. */
-  queuedSinceMs = 0;
+  queuedSinceMs: number;
   /** How long it has waited in queues that it has left. */
-  queuedMs = 0;
+  queuedMs: number;
   attemptCount = 0;
   /** The number of attempts made in earlier retry rounds. */
   attemptsBefore = 0;
@@ -121,6 +121,11 @@ export class Call implements Alarmed, QueuedCall {
     this.#begunMs = times.startMs;
     this.deadlineMs = times.deadlineMs;
     this.timeoutMs = times.deadlineMs - times.startMs;
+    // With `= 0` in its declaration, V8 would lay out a field for integers. The first fraction would then
+    // make it convert each call of a queued burst, one by one.
+    this.attemptEndsMs = 0;
+    this.queuedSinceMs = 0;
+    this.queuedMs = 0;
     const firstSlot = "slots" in request ? request.slots[0] : undefined;
     this.slot = "key" in request ? slotOfKey(request.key) : ((firstSlot ?? 0) as Slot);
     this.target = "target" in request ? request.target : "";
