@@ -7,9 +7,16 @@
 // 2. Before the node joins, the winner empties the slots that the node's side changed while both clusters
 //    existed, because the winner's entries there may be stale. It loses nothing else.
 
-import { areRivals, foundedMsOf, isRecovered, isSameSplit } from "../../base/connection/cluster-id.ts";
+import {
+  areRivals,
+  foundedMsOf,
+  isRecovered,
+  isRestarted,
+  isSameSplit,
+} from "../../base/connection/cluster-id.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";
+import { isAwaited } from "../membership/record-merge.ts";
 import { MERGE, RECOVERY } from "../messages/capabilities.ts";
 import type { Forget, ForgetSlots } from "../messages/node-info.ts";
 import { forgetSlot, forgettingVersion, isForgettingVersion } from "../replica/clear-after-majority-loss.ts";
@@ -93,9 +100,9 @@ export class ClusterMerge {
     if (forget === undefined || cluster.ring === undefined || !isTimeKnown(now)) return;
     forget.version ||= forgettingVersion(now.wallMs);
     const { slots, version, confirmedBy } = forget;
-    const isAwaited = (id: MemberId): boolean =>
+    const isPending = (id: MemberId): boolean =>
       id !== cluster.self && !confirmedBy.has(id) && cluster.membership.get(id)?.liveness !== "dead";
-    const awaited = cluster.ringMemberIds().filter((id) => isAwaited(id) && cluster.can(id, RECOVERY));
+    const awaited = cluster.ringMemberIds().filter((id) => isPending(id) && cluster.can(id, RECOVERY));
     if (awaited.length === 0) {
       this.#forgetSlots(slots, version);
       this.#forget = undefined;
@@ -144,6 +151,8 @@ export class ClusterMerge {
     // This side recovered more than once since the split, and so has lost track of its earlier changes.
     if (ownAgeMs < otherAgeMs && areRivals(bootstrap.id, genesisId) && !isSameSplit(bootstrap.id, genesisId))
       return slots.where(() => true);
+    // The margin for clock skew would count the last writes in the snapshot as changes.
+    if (this.#holdsOnlySnapshot()) return [];
     const apartMs = Math.min(ownAgeMs, otherAgeMs) + options.replication.clockSkewMsMax;
     const since = stampOf(now.wallMs - apartMs);
     // A retired invalidation may have covered any of the winner's entries.
@@ -153,6 +162,13 @@ export class ClusterMerge {
       const newest = Math.max(store.newest(slot), isForgettingVersion(floor) ? 0 : floor);
       return newest > since || slots.coordinatedMs(slot) > now.monoMs - apartMs;
     });
+  }
+
+  /** Whether this node has restarted the cluster from its snapshot, and neither served nor met a member. */
+  #holdsOnlySnapshot(): boolean {
+    const { bootstrap, cluster, slots } = this.#parts;
+    if (!isRestarted(bootstrap.id) || cluster.mayBeInSync(cluster.self) || slots.hasCoordinated) return false;
+    return cluster.membership.records().every((record) => record.id === cluster.self || isAwaited(record));
   }
 
   #forgetSlots(slots: readonly Slot[], version: number): void {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { restartedId } from "../../../../src/base/connection/cluster-id.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import { ClusterMerge, type ClusterMergeParts } from "../../../../src/core/recovery/cluster-merge.ts";
 import type { NodeIdentity } from "../../../../src/core/state-machine.ts";
@@ -36,3 +37,42 @@ test("ClusterMerge lists the changed slots in ascending order after yielding to 
     ["b", { kind: "forgetSlots", slots: [low, high].map(slotOfKey) }],
   ]);
 });
+
+test.each([
+  ["no slot", "has met no member", {}],
+  ["a recent write's slot", "has met a member", { other: { ringState: "warming", ringSeq: 1 } }],
+  ["a recent write's slot", "is in sync", { isInSync: true }],
+  ["a recent write's slot", "has coordinated a write", { hasCoordinated: true }],
+])(
+  "rivalMet has the winner empty %s when a node that restarted from its snapshot %s",
+  async (what, _, given) => {
+    const { other, isInSync = false, hasCoordinated } = given as Record<string, never>;
+    const { store, slots, outbox, ring, options } = makeFixture(await loadHashes(), ["a", "b"]);
+    const awaited = { id: "b", ringState: "active", ringSeq: 0, settledRingId: "", liveness: "dead" };
+    const records = () => [{ id: SELF }, { ...awaited, ...(other as object | undefined) }];
+    const membership = { hasSaidGoodbye: () => false, get: () => undefined, records };
+    const winnerId = "0123456789abcdef";
+    const merge = new ClusterMerge({
+      ...{ store, slots, outbox, options: { replication: options } },
+      cluster: {
+        self: SELF,
+        ring,
+        membership,
+        ringMemberIds: () => ["a", "b"],
+        mayBeInSync: () => isInSync,
+        can: () => true,
+      },
+      bootstrap: { id: restartedId(winnerId, "fedcba9876543210"), ageMs: () => 5_000, follow: () => {} },
+      recovery: { isMajorityLost: true },
+      failRequests: () => {},
+    } as unknown as ClusterMergeParts);
+    store.merge(slotOfKey("x"), entry({ key: "x" }), at(1_000).wallMs);
+    // Long before the split, so that only the entry's version marks its slot.
+    if (hasCoordinated) slots.noteCoordinated(slotOfKey("y"), -60_000);
+
+    const winner = { genesisId: winnerId, standing: { ageMs: 60_000, service: "serving", isUnused: false } };
+    merge.rivalMet(winner as NodeIdentity, at(1_000));
+
+    expect(merge.isForgetPending).toBe(what !== "no slot");
+  },
+);
