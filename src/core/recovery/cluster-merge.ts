@@ -164,10 +164,12 @@ export class ClusterMerge {
     });
   }
 
-  /** Whether this node has restarted the cluster from its snapshot, and neither served nor met a member. */
+  /** Whether this node has restarted the cluster from its snapshot, and is still waiting for all members. */
   #holdsOnlySnapshot(): boolean {
     const { bootstrap, cluster, slots } = this.#parts;
-    if (!isRestarted(bootstrap.id) || cluster.mayBeInSync(cluster.self) || slots.hasCoordinated) return false;
+    // An evicted or displaced node knows no members either, but it is `joining`, and may hold changes.
+    if (!isRestarted(bootstrap.id) || cluster.own.ringState !== "warming" || slots.hasCoordinated)
+      return false;
     return cluster.membership.records().every((record) => record.id === cluster.self || isAwaited(record));
   }
 

@@ -38,41 +38,44 @@ test("ClusterMerge lists the changed slots in ascending order after yielding to 
   ]);
 });
 
+const WINNER_ID = "0123456789abcdef";
+const AWAITED = { id: "b", ringState: "active", ringSeq: 0, settledRingId: "", liveness: "dead" };
+const WAITING = {
+  id: restartedId(WINNER_ID, "fedcba9876543210"),
+  ringState: "warming",
+  others: [AWAITED],
+  hasCoordinated: false,
+};
+
 test.each([
-  ["no slot", "has met no member", {}],
-  ["a recent write's slot", "has met a member", { other: { ringState: "warming", ringSeq: 1 } }],
-  ["a recent write's slot", "is in sync", { isInSync: true }],
-  ["a recent write's slot", "has coordinated a write", { hasCoordinated: true }],
-])(
-  "rivalMet has the winner empty %s when a node that restarted from its snapshot %s",
-  async (what, _, given) => {
-    const { other, isInSync = false, hasCoordinated } = given as Record<string, never>;
-    const { store, slots, outbox, ring, options } = makeFixture(await loadHashes(), ["a", "b"]);
-    const awaited = { id: "b", ringState: "active", ringSeq: 0, settledRingId: "", liveness: "dead" };
-    const records = () => [{ id: SELF }, { ...awaited, ...(other as object | undefined) }];
-    const membership = { hasSaidGoodbye: () => false, get: () => undefined, records };
-    const winnerId = "0123456789abcdef";
-    const merge = new ClusterMerge({
-      ...{ store, slots, outbox, options: { replication: options } },
-      cluster: {
-        self: SELF,
-        ring,
-        membership,
-        ringMemberIds: () => ["a", "b"],
-        mayBeInSync: () => isInSync,
-        can: () => true,
-      },
-      bootstrap: { id: restartedId(winnerId, "fedcba9876543210"), ageMs: () => 5_000, follow: () => {} },
-      recovery: { isMajorityLost: true },
-      failRequests: () => {},
-    } as unknown as ClusterMergeParts);
-    store.merge(slotOfKey("x"), entry({ key: "x" }), at(1_000).wallMs);
-    // Long before the split, so that only the entry's version marks its slot.
-    if (hasCoordinated) slots.noteCoordinated(slotOfKey("y"), -60_000);
+  { isReported: false, when: "has restarted from its snapshot and waits for all members" },
+  { isReported: true, when: "has met a member", others: [{ ...AWAITED, ringState: "warming", ringSeq: 1 }] },
+  { isReported: true, when: "is in sync", ringState: "active" },
+  { isReported: true, when: "was evicted and knows no member", ringState: "joining", others: [] },
+  { isReported: true, when: "has coordinated a write", hasCoordinated: true },
+  { isReported: true, when: "is in a cluster that has not restarted", id: "fedcba9876543210" },
+])("rivalMet counts a recent entry as a change: $isReported, when the node $when", async (row) => {
+  const { id, ringState, others, hasCoordinated } = { ...WAITING, ...row };
+  const { store, slots, outbox, options } = makeFixture(await loadHashes(), ["a", "b"]);
+  const own = { id: SELF, ringState };
+  const merge = new ClusterMerge({
+    ...{ store, slots, outbox, options: { replication: options } },
+    cluster: {
+      self: SELF,
+      own,
+      membership: { hasSaidGoodbye: () => false, records: () => [own, ...others] },
+      ringMemberIds: () => ["a", "b"],
+    },
+    bootstrap: { id, ageMs: () => 5_000, follow: () => {} },
+    recovery: { isMajorityLost: true },
+    failRequests: () => {},
+  } as unknown as ClusterMergeParts);
+  store.merge(slotOfKey("x"), entry({ key: "x" }), at(1_000).wallMs);
+  // Long before the split, so that only the entry's version marks its slot.
+  if (hasCoordinated) slots.noteCoordinated(slotOfKey("y"), -60_000);
 
-    const winner = { genesisId: winnerId, standing: { ageMs: 60_000, service: "serving", isUnused: false } };
-    merge.rivalMet(winner as NodeIdentity, at(1_000));
+  const winner = { genesisId: WINNER_ID, standing: { ageMs: 60_000, service: "serving", isUnused: false } };
+  merge.rivalMet(winner as NodeIdentity, at(1_000));
 
-    expect(merge.isForgetPending).toBe(what !== "no slot");
-  },
-);
+  expect(merge.isForgetPending).toBe(row.isReported);
+});
