@@ -689,7 +689,7 @@ export class Cache<V = unknown> {
     return new CollectionKey(kind, {
       key: name,
       ttlMs: keep.ttlMs,
-      terms: collectionMetadata(keep, this.#driver.hashes),
+      metadata: collectionMetadata(keep, this.#driver.hashes),
       // A selection that is larger than any collection would not fit into a frame.
       read: (select, given) => this.#reads.read(key, select.length > bytesMax() ? "value" : select, given),
       wallMs: this.#driver.wallMs,

@@ -71,7 +71,7 @@ export interface NodeCoreOptions {
   readonly seeds: readonly string[];
   readonly clusterName: string;
   /** A new random cluster ID if this node bootstraps the cluster; "" if it learns the ID from a seed. */
-  readonly genesisId: string;
+  readonly clusterId: string;
   /** Copies of each key, 1 to 7; the same on all nodes. @default 3 */
   readonly replicas: number;
   /** The policy for forming a new cluster after most members are lost. @default "replaced" */
@@ -174,7 +174,7 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
     generation: input.generation,
     seeds: Object.freeze([...(input.seeds ?? [])]),
     clusterName: input.clusterName ?? "ringhold",
-    genesisId: input.genesisId ?? "",
+    clusterId: input.clusterId ?? "",
     replicas: input.replicas ?? 3,
     defaultWrite: input.defaultWrite ?? "quorum",
     defaultRead: input.defaultRead ?? "one",

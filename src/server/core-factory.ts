@@ -21,7 +21,7 @@ import type { RestoredStore } from "./restored-store.ts";
 
 /** The core (the node's I/O-free state machine) as the server uses it: {@link NodeCore}, or a test double. */
 export interface NodeMachine extends Machine<Input, Effect> {
-  readonly genesisId: string;
+  readonly clusterId: string;
   readonly isReady: boolean;
   /** The current members and ring. This object changes in place as the state machine processes inputs. */
   readonly view: ClusterView;
@@ -43,7 +43,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly isWarm?: boolean;
   noticeIfSuperseded?: NodeCore["noticeIfSuperseded"];
   standing?: NodeCore["standing"];
-  wouldJoin?(genesisId: string, now: Now): boolean;
+  wouldJoin?(clusterId: string, now: Now): boolean;
   withholdLocks?(lostMs: number): void;
   isTimeKnown?(now: Now): boolean;
   hasQuorum?(now: Now): boolean;
@@ -78,7 +78,7 @@ export function coreOptions(
     weight: options.weight,
     seeds: options.seeds,
     clusterName: options.cluster,
-    genesisId: options.isFounder ? randomBytes(8).toString("hex") : "",
+    clusterId: options.isFounder ? randomBytes(8).toString("hex") : "",
     replicas: options.replicas,
     defaultWrite: options.write,
     defaultRead: options.read,
@@ -103,7 +103,7 @@ export function realCore(
     restored?.watchWith(both);
     onStore(store);
     const warm =
-      nodeOptions.data === undefined && restored?.warm.genesisId === "" ? undefined : restored?.warm;
+      nodeOptions.data === undefined && restored?.warm.clusterId === "" ? undefined : restored?.warm;
     return new NodeCore(options, { store, hashes, prng, changes, warm }, now);
   };
 }

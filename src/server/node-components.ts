@@ -256,8 +256,8 @@ export class NodeComponents {
   }
 
   /** The cluster ID; "" until this node has joined or created a cluster. */
-  get genesisId(): string {
-    return this.#core.genesisId;
+  get clusterId(): string {
+    return this.#core.clusterId;
   }
 
   /** For each seed address, why the last attempt to join a cluster through it failed. */
@@ -317,7 +317,9 @@ export class NodeComponents {
   /** The store with its snapshot header; `undefined` while the node is not in sync. */
   finalState({ name: node, cluster }: ShellSetup["options"]): FinalState | undefined {
     const [store, lineage, wallMs] = [this.#store, this.lineage, Math.floor(this.#core.wallMs(readNow()))];
-    return store && lineage && { store, head: { ...lineage, cluster, node, wallMs }, stop: this.stopKind };
+    if (store === undefined || lineage === undefined) return undefined;
+    const head = { genesisId: lineage.clusterId, members: lineage.members, cluster, node, wallMs };
+    return { store, head, stop: this.stopKind };
   }
 
   /** See {@link NodeCore.stopKind}. */
@@ -379,7 +381,7 @@ export class NodeComponents {
       },
       isWarm: () => this.#core.isWarm === true,
       generation,
-      genesisId: () => this.#core.genesisId,
+      clusterId: () => this.#core.clusterId,
       standing: () => this.#core.standing?.(readNow()),
       barrier: this.#barrier,
       turns: this.#turns,
@@ -411,14 +413,14 @@ export class NodeComponents {
       giveBack: (records) => this.#core.giveBack?.(records),
       nowMs: monotonicMs,
       refusal: (id) => nodeStopping(options.name, id),
-      self: () => ({ id: options.name, generation: generation(), genesisId: this.#core.genesisId }),
+      self: () => ({ id: options.name, generation: generation(), clusterId: this.#core.clusterId }),
       noticeIfSuperseded: (peer, isLaterLinked) => {
         const notice = this.#core.noticeIfSuperseded?.(peer, isLaterLinked);
         if (notice !== undefined) this.#duplicates.note(peer, monotonicMs());
         return notice;
       },
       standing: () => this.#core.standing?.(readNow()),
-      wouldJoin: (genesisId) => this.#core.wouldJoin?.(genesisId, readNow()) ?? true,
+      wouldJoin: (clusterId) => this.#core.wouldJoin?.(clusterId, readNow()) ?? true,
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
       onEvent: (event) => this.#events.record(event),
       random: Math.random,
@@ -433,8 +435,8 @@ export class NodeComponents {
     return new SeedDiscovery({
       ownAddress: address,
       lookUp: hosting.lookUp ?? lookUp,
-      hasCluster: () => this.genesisId !== "",
-      liveMembers: () => liveMembers(this.genesisId, this.status()),
+      hasCluster: () => this.clusterId !== "",
+      liveMembers: () => liveMembers(this.clusterId, this.status()),
       meet: (at, ip) =>
         this.#peers.dialSeed(at, ip).catch(async (error) => {
           if (this.#endpoint.isSelfDial(error)) return undefined;

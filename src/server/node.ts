@@ -67,7 +67,7 @@ export interface RunningServer {
   /** Set once the node has stopped: how far its entries can be trusted. */
   readonly stopKind: FinalState["stop"];
   /** The cluster ID; "" without a cluster. */
-  readonly genesisId: string;
+  readonly clusterId: string;
   /** Asks the members whether the cluster can lose a node, as `/safez` does. */
   checkSafety(): Promise<SafetyVerdict>;
   /** Grants no free lock until its lease has passed since `lostMs`, when earlier locks were lost. */
@@ -273,8 +273,8 @@ class NodeServer implements RunningServer {
     return this.#shell.status();
   }
 
-  get genesisId(): string {
-    return this.#shell.genesisId;
+  get clusterId(): string {
+    return this.#shell.clusterId;
   }
 
   checkSafety(): Promise<SafetyVerdict> {
@@ -292,7 +292,7 @@ class NodeServer implements RunningServer {
   readonly readOwnReplica: InProcessReads["read"] = (key, want) => this.#shell.inProcessReads.read(key, want);
 
   seedErrors(): ReadonlyMap<string, Error> {
-    return this.#shell.genesisId === "" ? this.#shell.seedErrors() : new Map();
+    return this.#shell.clusterId === "" ? this.#shell.seedErrors() : new Map();
   }
 
   /** Waits until the node is ready. Rejects on timeout (0 for none), or if all seeds refuse the node. */
@@ -413,8 +413,8 @@ class NodeServer implements RunningServer {
 
   #onChange(): void {
     if (this.#isReady || this.#closing !== undefined) return;
-    const { genesisId, refusal } = this.#shell;
-    if (genesisId === "" && refusal !== undefined) this.#failStart?.(this.#refusedError(refusal));
+    const { clusterId, refusal } = this.#shell;
+    if (clusterId === "" && refusal !== undefined) this.#failStart?.(this.#refusedError(refusal));
     if (!this.#shell.isReady) return;
     this.#isReady = true;
     this.#snapshots?.resumed();
@@ -453,7 +453,7 @@ class NodeServer implements RunningServer {
   #readiness(needsQuorum: boolean): Verdict {
     if ((this.#closing ?? this.#stopping) !== undefined)
       return { isGood: false, line: "not ready: stopping" };
-    if (this.#shell.genesisId === "")
+    if (this.#shell.clusterId === "")
       return { isGood: false, line: "not ready: no cluster yet, see the log" };
     const { isReady, verdict } = this.status();
     if (isReady && needsQuorum && !this.#shell.hasQuorum)
@@ -472,7 +472,7 @@ class NodeServer implements RunningServer {
 
   #lateError(timeoutMs: number): CacheError {
     const within = `within ${formatDuration(timeoutMs)}`;
-    if (this.#shell.genesisId !== "")
+    if (this.#shell.clusterId !== "")
       return new CacheError(
         "ERR_TIMEOUT",
         `Node ${this.id} was not in the ring ${within}: ${this.status().verdict}`,

@@ -39,7 +39,7 @@ export interface Inherited {
   readonly stop: StopKind | undefined;
 }
 
-const COLD: WarmStart = { genesisId: "", wallMs: 0, members: [], rules: [] };
+const COLD: WarmStart = { clusterId: "", wallMs: 0, members: [], rules: [] };
 /** How many slots are searched between two turns of the event loop. */
 const SLOTS_PER_TURN = 256;
 
@@ -109,7 +109,7 @@ export class RestoredStore {
     const members = head.members
       .filter((member) => member.id !== id || head.node === id)
       .map((member) => (member.id === head.node ? { ...member, id } : member));
-    this.warm = { genesisId: head.genesisId, wallMs: head.wallMs, members, ...rest, stop };
+    this.warm = { clusterId: head.genesisId, wallMs: head.wallMs, members, ...rest, stop };
   }
 
   /** Sets the listener that is told of all changes to the store from now on. */

@@ -75,7 +75,7 @@ export class Snapshots {
     try {
       const newest = await openNewest(folder, setup);
       const snapshots = new Snapshots(folder, restored, setup);
-      if (newest !== undefined && restored.warm.genesisId === "") {
+      if (newest !== undefined && restored.warm.clusterId === "") {
         await snapshots.#load(newest);
         snapshots.#previousStop = restored.warm.stop;
       } else await newest?.reader.close();
@@ -105,14 +105,14 @@ export class Snapshots {
         { file, writtenBy: head.node },
         "the snapshot was written under another name: keys may move, and a full cache evicts some",
       );
-    const keeper = this.#keepPlace(isCopy ? { ...head, members: [] } : head);
+    const keeper = this.#keepPlace({ clusterId: head.genesisId, members: isCopy ? [] : head.members });
     await this.#restored.load(snapshot).finally(() => keeper.stop());
   }
 
-  #keepPlace({ genesisId, members }: NonNullable<NodeCore["lineage"]>): PlaceKeeper {
+  #keepPlace({ clusterId, members }: NonNullable<NodeCore["lineage"]>): PlaceKeeper {
     const { name: member, cluster: clusterName, seeds } = this.#options;
     const addresses = [...seeds, ...members.filter(({ id }) => id !== member).map(({ address }) => address)];
-    return new PlaceKeeper({ member, clusterName, genesisId, addresses, credentials: this.#credentials });
+    return new PlaceKeeper({ member, clusterName, clusterId, addresses, credentials: this.#credentials });
   }
 
   get status(): SnapshotsStatus {
@@ -218,7 +218,8 @@ export class Snapshots {
     let written: Written | undefined;
     try {
       await this.#folder.add(wallMs, async (handle) => {
-        const head = { ...lineage, cluster, node, wallMs, folderId: this.#folder.id };
+        const { clusterId: genesisId, members } = lineage;
+        const head = { genesisId, members, cluster, node, wallMs, folderId: this.#folder.id };
         written = await writeSnapshot(handle, { store: this.#restored.store, head }, options);
       });
     } catch (error) {

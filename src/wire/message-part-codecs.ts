@@ -82,7 +82,7 @@ export const readScope = oneOf<ReadScope>({ one: 0, quorum: 1, any: 2 });
 export const want = oneOf<Want>({ value: 0, entry: 1, exists: 2 });
 export const condition = oneOf<Condition>({ none: 0, absent: 1, present: 2, version: 3 });
 export const readStatus = oneOf<ReadReplicaReply["status"]>({ ok: 0, ring: 1, notReplica: 2 });
-export const purpose = oneOf<Replicate["purpose"]>({ client: 0, repair: 1, hint: 2, rehearsal: 3 });
+export const purpose = oneOf<Replicate["purpose"]>({ client: 0, repair: 1, hint: 2, preCopy: 3 });
 export const replicateStatus = oneOf<ReplicateStatus>({
   stored: 0,
   newer: 1,
@@ -206,24 +206,26 @@ function parseIncrement(raw: unknown): Extract<Change, { type: "increment" }> {
   return { type: "increment", by: finite.parse(raw[0]), ttlMs: millis.parse(raw[1]) };
 }
 
-/** Decodes an increment that asks for the expiry, `[by, ttlMs, isPinned, terms]`. */
+/** Decodes an increment that asks for the expiry, `[by, ttlMs, isPinned, metadata]`. */
 function parseExpiryIncrement(raw: unknown): Change {
   check(Array.isArray(raw) && raw.length >= 4, "an array of at least 4 fields");
-  const [isPinned, terms] = [bool.parse(raw[2]), value.parse(raw[3])];
+  const [isPinned, metadata] = [bool.parse(raw[2]), value.parse(raw[3])];
   const plain = {
     type: "increment",
     by: finite.parse(raw[0]),
     ttlMs: millis.parse(raw[1]),
     wantsExpiry: true,
   } as const;
-  return isPinned || terms ? { ...plain, ...(isPinned && { isPinned }), ...(terms && { terms }) } : plain;
+  return isPinned || metadata
+    ? { ...plain, ...(isPinned && { isPinned }), ...(metadata && { metadata }) }
+    : plain;
 }
 
-const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: boolean; terms: Uint8Array }>({
+const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: boolean; metadata: Uint8Array }>({
   by: finite,
   ttlMs: millis,
   isPinned: bool,
-  terms: bytes,
+  metadata: bytes,
 });
 
 const changeEdit = struct<Omit<CollectionEdit, "type">>({
@@ -243,7 +245,7 @@ const changeEdit = struct<Omit<CollectionEdit, "type">>({
   members: bytes,
   by: finite,
   ttlMs: millis,
-  terms: value,
+  metadata: value,
 });
 const changeReserve = struct<{ holdMs: number }>({ holdMs: millis });
 
@@ -260,10 +262,11 @@ export const change: Field<Change> = {
     if (value.type === "commit") return [6, transactionItems.pack(value.items)];
     if (value.type === "edit") return [10, changeEdit.pack(value)];
     if (value.type === "reserve") return [11, changeReserve.pack(value)];
-    if (value.wantsExpiry) return [13, [value.by, value.ttlMs, value.isPinned === true, value.terms ?? null]];
-    const { terms } = value;
-    if (terms !== undefined)
-      return [9, changeTaggedIncrement.pack({ ...value, isPinned: value.isPinned === true, terms })];
+    if (value.wantsExpiry)
+      return [13, [value.by, value.ttlMs, value.isPinned === true, value.metadata ?? null]];
+    const { metadata } = value;
+    if (metadata !== undefined)
+      return [9, changeTaggedIncrement.pack({ ...value, isPinned: value.isPinned === true, metadata })];
     return [value.isPinned ? 8 : value.integersOnly ? 5 : 3, [value.by, value.ttlMs]];
   },
   parse(raw) {
@@ -292,7 +295,7 @@ export const change: Field<Change> = {
     else if (value.type === "put") changePut.weigh?.(value, cost);
     else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
     else if (value.type === "edit") changeEdit.weigh?.(value, cost);
-    else if (value.type === "increment" && value.terms !== undefined) bytes.weigh?.(value.terms, cost);
+    else if (value.type === "increment" && value.metadata !== undefined) bytes.weigh?.(value.metadata, cost);
     // Other kinds of write have only fixed-size fields, which `costOf` in `schema.ts` already allows for.
   },
 };

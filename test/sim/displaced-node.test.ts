@@ -44,7 +44,7 @@ test("A full restart keeps all entries while a removed node, which once loaded a
   world.await("n1 to be joining", isJoining, 60_000);
 
   for (const id of members) world.crash(id);
-  world.await("n1 to look for a cluster", () => world.node("n1").genesisId === "", 60_000);
+  world.await("n1 to look for a cluster", () => world.node("n1").clusterId === "", 60_000);
   for (const id of members) world.restart(id);
   world.awaitSettled("the members to be back", 60_000);
 

@@ -22,8 +22,8 @@ function withStuckNode(id: string): { factory: NodeFactory; state: { isStuck: bo
     const isDropped = (effect: Effect) =>
       state.isStuck && effect.kind === "send" && effect.path === "peer" && effect.message.kind === "pull";
     return {
-      get genesisId() {
-        return core.genesisId;
+      get clusterId() {
+        return core.clusterId;
       },
       deadline: () => core.deadline(),
       status: (at: Now) => core.status(at),
@@ -39,7 +39,7 @@ function membersSeenBy(world: World, id: string): string[] {
 }
 
 describe("A change of the ring", () => {
-  test("goes on without a joiner whose rehearsal gets nowhere, and takes it in when it does", () => {
+  test("goes on without a joiner whose pre-copy gets nowhere, and takes it in when it does", () => {
     const { factory, state } = withStuckNode("n5");
     const node = { membership: { deadGraceMs: 4_000, evictionSpacingMs: 1_000 } };
     const world = new World({ seed: 1, hashes, createNode: factory, node });

@@ -83,7 +83,7 @@ export class Connections {
       path: "client",
       identity: clientIdentity({
         clusterName: cluster,
-        genesisId: this.#genesisId(),
+        clusterId: this.#clusterId(),
         clientId: this.clientId,
       }),
       secret: secret.length === 0 ? undefined : secret,
@@ -143,16 +143,16 @@ export class Connections {
    * Returns the cluster ID that new connections must match. Returns "" (any ID) if no connection is open, so
    * that the client can connect to a cluster that was recreated with a new ID.
    */
-  #genesisId(): string {
+  #clusterId(): string {
     for (const { link } of this.#connections.values()) {
-      if (link?.isOpen === true) return link.remote.genesisId;
+      if (link?.isOpen === true) return link.remote.clusterId;
     }
     return "";
   }
 
   #opened(address: string, connection: Connection, link: Link): LinkHandlers {
     // Seeds may belong to different clusters, so reject a node whose cluster ID differs from the others'.
-    const isForeign = ![link.remote.genesisId, ""].includes(this.#genesisId());
+    const isForeign = ![link.remote.clusterId, ""].includes(this.#clusterId());
     connection.link = link;
     this.#grants = link.remote.access.grants;
     if (connection.isDropped) link.terminate("dropped");

@@ -68,7 +68,7 @@ class Group implements Waiter {
       change.ttlMs === own.ttlMs &&
       change.isPinned === own.isPinned &&
       change.wantsExpiry === own.wantsExpiry &&
-      change.terms === own.terms &&
+      change.metadata === own.metadata &&
       write === ownWrite &&
       timeoutMs === this.#timeoutMs;
     // Merge increments only if they are integers with the same sign. A sum of fractions would round

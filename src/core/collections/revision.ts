@@ -49,7 +49,7 @@ export function revisionOf(
     members,
     by: read.version,
     ttlMs: write.expiresAt,
-    terms: undefined,
+    metadata: undefined,
   };
 }
 

@@ -152,7 +152,7 @@ export class ClearTask implements Task {
     const flags = this.#acknowledged.get(from) ?? new Uint8Array(SLOT_COUNT);
     this.#acknowledged.set(from, flags);
     for (let index = 0; index < slots.length; index++)
-      if (reply.counts[index] === true) flags[slots[index]!] = 1;
+      if (reply.isInSync[index] === true) flags[slots[index]!] = 1;
     if (this.#version === VERSION_UNCHOSEN) {
       this.#newest = Math.max(this.#newest, reply.newest);
       this.#earlierVersion = Math.max(this.#earlierVersion, reply.known);

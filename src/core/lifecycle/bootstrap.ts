@@ -1,7 +1,7 @@
 // Cluster bootstrap: which cluster this node belongs to. A node without seeds founds a cluster at startup.
 // Otherwise it learns the cluster ID from the first member that it meets. If seed discovery finds no cluster,
 // the nodes elect a founder (membership/bootstrap-election.ts).
-// The cluster ID (`genesisId`) keeps clusters of the same name apart. It changes only when the node abandons
+// The cluster ID keeps clusters of the same name apart. It changes only when the node abandons
 // a cluster that has died, lost its majority or given way to another (`recovery/`).
 
 import { isRestarted, successorId } from "../../base/connection/cluster-id.ts";
@@ -89,8 +89,8 @@ export class Bootstrap {
     const { options, loaded } = parts;
     this.#parts = parts;
     this.#formation = new BootstrapElection(options.id, options.seeds, loaded.isKept);
-    if (loaded.isKept) this.#noteFormer(loaded.genesisId, [], now);
-    if (options.genesisId !== "") this.#founded(loaded.successorIdOf(options.genesisId), now);
+    if (loaded.isKept) this.#noteFormer(loaded.clusterId, [], now);
+    if (options.clusterId !== "") this.#founded(loaded.successorIdOf(options.clusterId), now);
   }
 
   /** The cluster ID; "" until this node has joined or bootstrapped a cluster. */
@@ -189,7 +189,7 @@ export class Bootstrap {
 
   /** Abandons this node's cluster, and starts to join the competing cluster that `node` belongs to. */
   follow(node: NodeIdentity, now: Now): void {
-    this.#noteFormer(node.genesisId, [], now);
+    this.#noteFormer(node.clusterId, [], now);
     this.#yieldedId = this.#id;
     // This node replaces a lost member, or has lasted in its own cluster.
     this.#parts.probation.end();
@@ -249,8 +249,8 @@ export class Bootstrap {
     this.#formation = new BootstrapElection(options.id, options.seeds, loaded.isKept);
   }
 
-  #noteFellow({ id, genesisId }: NodeIdentity): void {
-    if (genesisId === "" && this.#fellows.size < RING_MEMBERS_MAX) this.#fellows.add(id);
+  #noteFellow({ id, clusterId }: NodeIdentity): void {
+    if (clusterId === "" && this.#fellows.size < RING_MEMBERS_MAX) this.#fellows.add(id);
   }
 
   /**

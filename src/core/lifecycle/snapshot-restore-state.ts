@@ -56,7 +56,7 @@ export class SnapshotRestoreState {
     this.#warm =
       warm !== undefined && mayBeBackup(warm, { writer: id, address }) ? withoutAddresses(warm) : warm;
     this.preparedKeys = new Set(warm?.preparedKeys);
-    this.#isKept = (warm?.genesisId ?? "") !== "";
+    this.#isKept = (warm?.clusterId ?? "") !== "";
     this.#isRestoring = this.#isKept;
   }
 
@@ -80,8 +80,8 @@ export class SnapshotRestoreState {
   }
 
   /** The ID of the cluster that wrote the snapshot; "" without one. */
-  get genesisId(): string {
-    return this.#warm?.genesisId ?? "";
+  get clusterId(): string {
+    return this.#warm?.clusterId ?? "";
   }
 
   /** The snapshot's ring members. A node that bootstraps the cluster again starts with them in its ring. */
@@ -91,22 +91,22 @@ export class SnapshotRestoreState {
 
   /** The ID for a new cluster. After a restore from a snapshot, it shares a prefix with the old ID. */
   successorIdOf(id: string): string {
-    return this.#isKept ? restartedId(this.genesisId, id) : id;
+    return this.#isKept ? restartedId(this.clusterId, id) : id;
   }
 
   /** Whether the cluster with this ID has restarted since the snapshot was written. */
-  predates(genesisId: string): boolean {
-    return this.genesisId !== "" && this.genesisId !== genesisId;
+  predates(clusterId: string): boolean {
+    return this.clusterId !== "" && this.clusterId !== clusterId;
   }
 
   /** Applies the snapshot's invalidations, and drops its entries if the cluster cannot use them. */
-  belongTo(genesisId: string): void {
+  belongTo(clusterId: string): void {
     if (!this.#isKept || this.#warm === undefined) return;
-    if (familyOf(genesisId) === familyOf(this.#warm.genesisId)) {
-      this.mayLackLocks = this.#isOnlyCopy && this.#warm.stop === undefined && !this.predates(genesisId);
+    if (familyOf(clusterId) === familyOf(this.#warm.clusterId)) {
+      this.mayLackLocks = this.#isOnlyCopy && this.#warm.stop === undefined && !this.predates(clusterId);
       for (const rules of this.#warm.rules) this.#store.invalidate(rules);
       // The nodes that went on may not have restarted, and only they know which entries are out of date.
-      if (this.#warm.stop === "outlived" && this.predates(genesisId)) this.#dropEntries();
+      if (this.#warm.stop === "outlived" && this.predates(clusterId)) this.#dropEntries();
       return;
     }
     this.discard();

@@ -66,7 +66,7 @@ export class BootstrapElection {
 
   /** Handles an incoming dial. Restarts the election if the caller ranks higher or has a cluster. */
   called(by: NodeIdentity): void {
-    if (by.genesisId !== "" || (by.founds && isBefore(by, this.#self))) this.#isVoid = true;
+    if (by.clusterId !== "" || (by.founds && isBefore(by, this.#self))) this.#isVoid = true;
   }
 
   /**
@@ -78,7 +78,7 @@ export class BootstrapElection {
     const isVoid = this.#isVoid;
     this.#isVoid = false;
     const others = new Map(sights.flatMap(({ met }) => met).map((each) => [each.id, each]));
-    const isAlone = [...others.values()].every(({ genesisId }) => genesisId === "");
+    const isAlone = [...others.values()].every(({ clusterId }) => clusterId === "");
     if (isVoid || !isAlone || !(mayIgnoreSilence || sights.every(({ isWhole }) => isWhole))) {
       this.#met = undefined;
       return "wait";

@@ -144,7 +144,7 @@ export class DiscoverySchedule {
    */
   called(by: NodeIdentity, nowMs: number): void {
     const known = this.#callers.get(by.id)?.by;
-    const isChanged = known?.generation !== by.generation || known.genesisId !== by.genesisId;
+    const isChanged = known?.generation !== by.generation || known.clusterId !== by.clusterId;
     this.#callers.delete(by.id);
     this.#callers.set(by.id, { by, atMs: nowMs });
     const [oldest] = this.#callers.keys();

@@ -384,13 +384,13 @@ export class Membership {
   looked(sights: readonly DiscoveryResult[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     this.#finder.looked();
-    for (const { id, address, genesisId } of sights.flatMap(({ met }) => met)) {
+    for (const { id, address, clusterId } of sights.flatMap(({ met }) => met)) {
       const isInView = this.hasTable && (this.get(id)?.liveness ?? "dead") !== "dead";
-      if (genesisId !== "" && !isInView) this.#messenger.sendSync({ id, address }, true, step);
+      if (clusterId !== "" && !isInView) this.#messenger.sendSync({ id, address }, true, step);
     }
     this.#contacts.looked(sights, !this.hasTable, now.monoMs);
     if (this.#namesake !== undefined && !this.#isToldOfNamesake)
-      this.#contacts.called({ ...this.#namesake, genesisId: "", founds: false }, now.monoMs);
+      this.#contacts.called({ ...this.#namesake, clusterId: "", founds: false }, now.monoMs);
     this.#isToldOfNamesake = false;
   }
 

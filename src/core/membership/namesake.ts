@@ -47,7 +47,7 @@ export function hasEnded({ liveness, ringState }: MemberRecord): boolean {
 export function showsEnd(sights: readonly DiscoveryResult[], namesake: NodeBoot, ringSize: number): boolean {
   const listed = sights.find(({ at }) => at === namesake.address)?.listed;
   if (listed?.every(({ answer }) => answer === "refused") === true) return true;
-  const clusterless = sights.flatMap(({ met }) => met).filter(({ genesisId }) => genesisId === "");
+  const clusterless = sights.flatMap(({ met }) => met).filter(({ clusterId }) => clusterId === "");
   const haveRestarted = 2 * new Set(clusterless.map(({ id }) => id)).size >= Math.max(1, ringSize);
   mark("displaced node meets restarted members", haveRestarted);
   return haveRestarted;

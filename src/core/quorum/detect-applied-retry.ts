@@ -56,16 +56,16 @@ export function retryOutcomeOf(
   if (isWrittenBy(newest, asked) || inNewest !== undefined) return [inNewest?.number ?? 0, ...remembered];
   const refilling = answers.filter(
     ({ member, reply }) =>
-      !reply.counts && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
+      !reply.isInSync && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
   ).length;
   const outcome = outcomeFromHistories(index, result, context, refilling);
   if (outcome !== "cannotTell") return outcome;
 
-  const inSync = answers.filter(({ reply }) => reply.counts);
+  const inSync = answers.filter(({ reply }) => reply.isInSync);
   // A new replica's record may be of a proposal that it copied and replaced before it was in sync.
   const established = inSync.filter(({ reply }) => !reply.isNewcomer);
   const before = [...inSync, ...formers].filter(
-    ({ member, reply }) => reply.counts && previousList.includes(member),
+    ({ member, reply }) => reply.isInSync && previousList.includes(member),
   );
   // Only the copy on a former replica proves that a version dates from the previous ring.
   const isDoneBefore = mostWithOneVersion(before, asked, formers) >= majorityOf(previousList.length);
@@ -116,8 +116,8 @@ function isUnchangedSinceMove(
   writeBacks?: WriteBacks,
 ): boolean {
   return formers.some(
-    ({ reply: { counts, entry } }) =>
-      counts &&
+    ({ reply: { isInSync, entry } }) =>
+      isInSync &&
       (entry === undefined || newest === undefined
         ? entry === newest
         : (writeBacks?.isSameEntry(entry, newest) ?? isSameVersion(entry, newest))),
@@ -152,10 +152,10 @@ function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
   const answers = result.answers.map(({ member, reply }) => {
     if (reply.kind !== "promised") return { member, reply };
     const { version, number } = reply.others[index] ?? { version: 0, number: 0 };
-    const counts = reply.counts && !reply.isNewcomer && reply.others.length > 0;
+    const isInSync = reply.isInSync && !reply.isNewcomer && reply.others.length > 0;
     const known = version > 0 ? { version, outcome: number } : undefined;
-    const isNewcomer = reply.isNewcomer && !reply.counts;
-    return { member, reply: { ...reply, counts, isNewcomer, known } };
+    const isNewcomer = reply.isNewcomer && !reply.isInSync;
+    return { member, reply: { ...reply, isInSync, isNewcomer, known } };
   });
   return { ...result, answers, formers: [] };
 }

@@ -72,7 +72,7 @@ export function outcomeFromHistories(
 
 function witnessesOf(answers: readonly Answer[], index: number): readonly Witness[] {
   return answers.flatMap(({ member, reply }) => {
-    const history = reply.kind === "promised" && reply.counts ? reply.history : undefined;
+    const history = reply.kind === "promised" && reply.isInSync ? reply.history : undefined;
     const records = history?.writes[index];
     return history && records ? [{ ...history, member, records }] : [];
   });

@@ -23,7 +23,7 @@ export function pinnedEditGrowth(key: string, edit: CollectionEdit, peek: () => 
 }
 
 /** An upper bound on the bytes that the edit adds to its entry. */
-export function editGrowth(key: string, { operation, members, terms }: CollectionEdit): number {
+export function editGrowth(key: string, { operation, members, metadata }: CollectionEdit): number {
   if (operation === "remove" || operation === "removeRange" || operation === "keepRange") return 0;
-  return OVERHEAD_BYTES + key.length + members.length + (terms?.length ?? 0);
+  return OVERHEAD_BYTES + key.length + members.length + (metadata?.length ?? 0);
 }

@@ -13,7 +13,7 @@ export const COUNTER_BYTES = 64;
 /** Whether the write explicitly asks to pin its entry, which protects the entry from eviction. */
 export function isPinning(change: Change): boolean {
   if (change.type === "commit") return change.items.some(isPinned);
-  if (change.type === "edit") return isPinned({ format: VALUE_FORMAT.msgpack, value: change.terms });
+  if (change.type === "edit") return isPinned({ format: VALUE_FORMAT.msgpack, value: change.metadata });
   if (change.type === "increment") return change.isPinned === true;
   return (change.type === "set" || change.type === "put") && isPinned(contentOf(change));
 }

@@ -2,8 +2,7 @@
 // changes, so that afterwards only the recent writes have to move. (Live migration of virtual machines does
 // the same: copy first, then a short final pass.)
 //
-// Released fields have older names for it: `rehearsal` and `isRehearsal` in messages, `preparedRingId` in a
-// member's record, and the phase `rehearsing` in the status.
+// The status calls it `rehearsing`, and a member's record names the planned ring as `preparedRingId`.
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";

@@ -131,7 +131,7 @@ function conditionHolds(
 }
 
 function increment(
-  { by, ttlMs, integersOnly, isPinned, terms }: Extract<Change, { type: "increment" }>,
+  { by, ttlMs, integersOnly, isPinned, metadata }: Extract<Change, { type: "increment" }>,
   current: Current | undefined,
   wallMs: number,
 ): Decision {
@@ -149,7 +149,7 @@ function increment(
   const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
   // Adding 0 turns a sum of -0 into 0.
   const number = { value: asciiBytes(String(sum + 0)), format: VALUE_FORMAT.number };
-  const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: terms }, number);
+  const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: metadata }, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;
   return { type: "write", outcome: sum + 0, value, format, expiresAt };
 }

@@ -21,7 +21,7 @@ export type StopKind = "clean" | "outlived";
 /** The cluster ID, ring, invalidations and open transactions recorded in a snapshot. */
 export interface WarmStart {
   /** The ID of the cluster that the entries come from; "" if no snapshot could be loaded. */
-  readonly genesisId: string;
+  readonly clusterId: string;
   /** When writing the snapshot began, in Unix ms on the clock that the nodes agree on; 0 for no snapshot. */
   readonly wallMs: number;
   /** The ring members at the time of the snapshot. */

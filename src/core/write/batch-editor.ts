@@ -42,7 +42,7 @@ export class BatchEditor {
     if (kind === undefined) return MALFORMED;
     const isRevision = edit.operation === "revise";
     if (isRevision && (edit.by <= 0 || current?.version !== edit.by)) return { type: "keep", outcome: false };
-    const open = current === undefined ? create(kind, edit.terms) : this.#load(current);
+    const open = current === undefined ? create(kind, edit.metadata) : this.#load(current);
     if (open?.collection.kind !== kind)
       return refusal("ERR_WRONG_TYPE", `The key holds a value that is not a ${KIND_NAMES[kind]}`);
     const { placeholder, collection } = open;
@@ -83,8 +83,8 @@ export class BatchEditor {
   }
 }
 
-function create(kind: CollectionKind, terms: Uint8Array | undefined): OpenCollection {
+function create(kind: CollectionKind, metadata: Uint8Array | undefined): OpenCollection {
   const format = VALUE_FORMAT.msgpack;
-  const { value } = withMetadataOf({ format, value: terms }, { format, value: packRecords(kind, []) });
+  const { value } = withMetadataOf({ format, value: metadata }, { format, value: packRecords(kind, []) });
   return { placeholder: value, collection: Collection.empty(kind) };
 }

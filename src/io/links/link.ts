@@ -15,7 +15,7 @@ export interface LocalIdentity {
   /** The cluster's name. A client may pass "" to accept any cluster. */
   readonly clusterName: string;
   /** The cluster ID; "" while it is unknown, in which case any cluster is accepted. */
-  readonly genesisId: string;
+  readonly clusterId: string;
   /** A node's member id; "" for a client. */
   readonly id: string;
   /** The node's generation, which grows with each restart; 0 for a client. */
@@ -38,11 +38,11 @@ export interface LocalIdentity {
 export function clientIdentity({
   clientId,
   clusterName = "",
-  genesisId = "",
+  clusterId = "",
 }: Pick<LocalIdentity, "clientId"> &
-  Partial<Pick<LocalIdentity, "clusterName" | "genesisId">>): LocalIdentity {
+  Partial<Pick<LocalIdentity, "clusterName" | "clusterId">>): LocalIdentity {
   const noNode = { id: "", generation: 0, address: "", replicas: 0 };
-  return { role: "client", clusterName, genesisId, clientId, ...noNode };
+  return { role: "client", clusterName, clusterId, clientId, ...noNode };
 }
 
 /** The identity that the peer presented; authenticated if a secret is set. */

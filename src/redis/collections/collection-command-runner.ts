@@ -211,7 +211,7 @@ export function nativeEdit(
 ): NativeEdit {
   const members = "type" in target ? packSelection(kind, target, 0) : packRecords(kind, target);
   return {
-    edit: { type: "edit", operation, members, by, ttlMs: 0, terms: undefined },
+    edit: { type: "edit", operation, members, by, ttlMs: 0, metadata: undefined },
     reply: (result) => result,
   };
 }

@@ -41,7 +41,7 @@ const FAILURES_MAX = 100;
 const FAILURES_PER_SECOND = 20;
 
 /** Why a connection was dropped; `accept` means that the OS failed to accept it. */
-export type GateReason = ConnectionLimit | "strangers" | "time" | "accept";
+export type GateReason = ConnectionLimit | "unauthenticated" | "time" | "accept";
 
 export interface GateOptions {
   /** Maximum connections across all attached servers. */
@@ -182,8 +182,10 @@ export class ConnectionGate {
     const address = addressOf(remote);
     const source = this.#source(address);
     const limit =
-      source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX ? "strangers" : this.#exceededLimit(source);
-    if (limit === "strangers" || (limit !== undefined && !this.#makeRoomInReserve())) {
+      source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX
+        ? "unauthenticated"
+        : this.#exceededLimit(source);
+    if (limit === "unauthenticated" || (limit !== undefined && !this.#makeRoomInReserve())) {
       socket.destroy();
       this.#options.onRefused(limit, address);
       return false;

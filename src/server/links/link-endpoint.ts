@@ -33,7 +33,7 @@ import { ConnectionGate } from "./connection-limiter.ts";
 /** Why the gate or a handshake refuses a connection. */
 const REFUSAL_CODES: readonly string[] = [
   ...Object.keys(CONNECTION_LIMITS),
-  ...["strangers", "time", "accept"],
+  ...["unauthenticated", "time", "accept"],
   ...["ERR_PROTOCOL", "ERR_TIMEOUT", "ERR_UNAUTHORIZED", "ERR_UNREACHABLE"],
 ];
 /** Timeout for DNS lookup, TCP, TLS and handshake together: six round trips of 300 ms. */
@@ -48,11 +48,11 @@ export interface LinkEndpointSetup extends ConnectionBudget {
 }
 
 export interface LinkEndpointPorts {
-  readonly identity: Omit<LocalIdentity, "genesisId" | "generation" | "isWarm">;
+  readonly identity: Omit<LocalIdentity, "clusterId" | "generation" | "isWarm">;
   readonly barrier: ReadBarrier;
   readonly turns: RoundRobinScheduler;
   /** The cluster ID; "" while unknown. */
-  genesisId(): string;
+  clusterId(): string;
   generation(): number;
   isWarm(): boolean;
   standing(): LocalIdentity["standing"];
@@ -158,7 +158,7 @@ export class LinkEndpoint {
       () => undefined,
     );
     link?.close();
-    const refusedBy = link?.remote.genesisId;
+    const refusedBy = link?.remote.clusterId;
     return refusedBy
       ? new CacheError(error.code, error.message, { details: { ...error.details, refusedBy } })
       : error;
@@ -184,7 +184,7 @@ export class LinkEndpoint {
     return {
       ...this.#ports.identity,
       generation: this.#ports.generation(),
-      genesisId: this.#ports.genesisId(),
+      clusterId: this.#ports.clusterId(),
       isWarm: this.#ports.isWarm(),
       standing: this.#ports.standing(),
     };

@@ -118,7 +118,7 @@ export class SeedDiscovery {
       const ofKind = answers.filter(({ ip }) => ip.includes(":") === isIpv6);
       return ofKind.length > 0 && ofKind.every(({ who }) => !(who instanceof Error));
     });
-    const isClusterless = met.length > 0 && met.every(({ genesisId }) => genesisId === "");
+    const isClusterless = met.length > 0 && met.every(({ clusterId }) => clusterId === "");
     const problem = isWhole ? (isClusterless ? clusterless(at, met) : undefined) : (refusal ?? failures[0]);
     return {
       at,
@@ -203,10 +203,10 @@ export class SeedDiscovery {
 }
 
 /** The members that are alive and have not left, by address; empty while this node has no cluster. */
-export function liveMembers(genesisId: string, { members }: NodeStatus): ReadonlyMap<string, NodeIdentity> {
+export function liveMembers(clusterId: string, { members }: NodeStatus): ReadonlyMap<string, NodeIdentity> {
   const live = members.filter(({ liveness, ringState }) => liveness === "alive" && !isOut(ringState));
-  const rest = { generation: 0, genesisId, founds: true };
-  return new Map(genesisId === "" ? [] : live.map(({ id, address }) => [address, { id, address, ...rest }]));
+  const rest = { generation: 0, clusterId, founds: true };
+  return new Map(clusterId === "" ? [] : live.map(({ id, address }) => [address, { id, address, ...rest }]));
 }
 
 function isOfThisMachine(ip: string): boolean {

@@ -64,7 +64,7 @@ describe("FaultyPeerQuarantine", () => {
     ["a hint", (version) => replicate("k", "hint", version)],
     [
       "an acknowledgement",
-      (heldVersion) => ({ kind: "replicated", id: 1, status: "newer", counts: true, heldVersion }),
+      (heldVersion) => ({ kind: "replicated", id: 1, status: "newer", isInSync: true, heldVersion }),
     ],
     [
       "a clear",
@@ -82,7 +82,7 @@ describe("FaultyPeerQuarantine", () => {
     [
       "the answer to a read",
       (clearedVersion) => ({
-        ...{ kind: "readReply", id: 1, status: "ok", counts: true, isNewcomer: false },
+        ...{ kind: "readReply", id: 1, status: "ok", isInSync: true, isNewcomer: false },
         ...{ entry: undefined, clearedVersion, known: undefined },
       }),
     ],

@@ -188,12 +188,12 @@ describe("NodeCore", () => {
     cluster.runUntil(() => cluster.isSettled, 20_000);
     cluster.run(1_000);
 
-    const told = cluster.published.filter(({ node }) => node === "n1").map(({ news }) => news);
+    const told = cluster.published.filter(({ node }) => node === "n1").map(({ update }) => update);
     const known = told.at(-1)?.ringId;
     expect(known).toBe(cluster.nodes.get("n6")!.core.view.ring!.id);
     expect(told.length).toBeLessThanOrEqual(3);
-    for (const news of told)
-      expect(news).toMatchObject({ kind: "topologyUpdate", members: [{ id: "n6" }], gone: [] });
+    for (const update of told)
+      expect(update).toMatchObject({ kind: "topologyUpdate", members: [{ id: "n6" }], gone: [] });
   });
 
   test("a node that leaves hands its slots over and is released", () => {

@@ -218,7 +218,7 @@ export class CollectionCallers extends Callers {
       members,
       by: number,
       ttlMs: 0,
-      terms: this.world.isFull ? PINNED : undefined,
+      metadata: this.world.isFull ? PINNED : undefined,
     };
   }
 

@@ -62,7 +62,7 @@ export class DefaultReaders {
     return {
       lists,
       faultAgesMs,
-      clusters: new Set(running.flatMap(({ genesisId }) => genesisId || [])).size,
+      clusters: new Set(running.flatMap(({ clusterId }) => clusterId || [])).size,
     };
   }
 }

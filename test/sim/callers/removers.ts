@@ -260,8 +260,8 @@ function successorOf(found: Found): Omit<Extract<Change, { type: "put" }>, "type
 }
 
 function incrementOf({ kind, isTagged }: Subject): Change {
-  const terms = isTagged && { terms: tagged({ format: VALUE_FORMAT.text, value: asciiBytes("") }) };
-  if (kind !== "sortedSet") return { type: "increment", by: 1, ttlMs: 0, ...terms };
+  const metadata = isTagged && { metadata: tagged({ format: VALUE_FORMAT.text, value: asciiBytes("") }) };
+  if (kind !== "sortedSet") return { type: "increment", by: 1, ttlMs: 0, ...metadata };
   const members = packRecords(kind, [[MEMBER, scorePayload(1)]]);
-  return { type: "edit", operation: "increment", members, by: 1, ttlMs: 0, terms: undefined, ...terms };
+  return { type: "edit", operation: "increment", members, by: 1, ttlMs: 0, metadata: undefined, ...metadata };
 }

@@ -13,7 +13,7 @@ const ROUND_MS = 1_500;
 /** Called when `node` has founded a cluster. Checks that no running node is in a different one. */
 export function checkFounding(world: World, node: NodeProcess): void {
   // Recovery from a lost majority founds a second cluster on purpose. The two merge when they meet.
-  const mayMerge = (id: string) => node.options?.recover !== "never" && areRivals(id, node.genesisId);
+  const mayMerge = (id: string) => node.options?.recover !== "never" && areRivals(id, node.clusterId);
   // Most seeds are enough to found a cluster, unless `recover` is "never".
   const isOutOfReach = ({ host, isResponsive, lastFaultMs }: NodeProcess) =>
     node.options?.recover !== "never" &&
@@ -22,15 +22,15 @@ export function checkFounding(world: World, node: NodeProcess): void {
       world.nowMs - Math.max(lastFaultMs, world.lastCutMs.get(host) ?? 0) < ROUND_MS);
   const other = world.running.find(
     (each) =>
-      ![each.genesisId, ""].includes(node.genesisId) &&
-      each.genesisId !== "" &&
+      ![each.clusterId, ""].includes(node.clusterId) &&
+      each.clusterId !== "" &&
       world.drillHosts.has(each.host) === world.drillHosts.has(node.host) &&
       !isStandingBy(each) &&
-      !mayMerge(each.genesisId) &&
+      !mayMerge(each.clusterId) &&
       !isOutOfReach(each),
   );
   if (other === undefined) return;
-  const text = `${node.id} founds ${node.genesisId} while ${other.id} is in ${other.genesisId}`;
+  const text = `${node.id} founds ${node.clusterId} while ${other.id} is in ${other.clusterId}`;
   throw new Violation("never two clusters", text, world.queue.count);
 }
 

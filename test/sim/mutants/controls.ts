@@ -67,7 +67,7 @@ class HastyReplica extends WrappedNode {
       if (effect.kind !== "send" || effect.path !== "peer") return effect;
       const { message } = effect;
       if (message.kind !== "readReply" && message.kind !== "replicated") return effect;
-      return { ...effect, message: { ...message, counts: true } };
+      return { ...effect, message: { ...message, isInSync: true } };
     });
   }
 }
@@ -88,7 +88,7 @@ class UnpreparedNewcomer extends HastyReplica {
     const effects = super.step(this.#emptied(input), now);
     for (const effect of effects) {
       if (effect.kind !== "send" || effect.path !== "peer" || effect.message.kind !== "pull") continue;
-      if (effect.message.isRehearsal) this.#preCopies.add(effect.message.id);
+      if (effect.message.isPreCopy) this.#preCopies.add(effect.message.id);
     }
     return effects;
   }

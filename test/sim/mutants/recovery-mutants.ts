@@ -83,7 +83,7 @@ class NewerWins extends WrappedNode {
 /** A broken node that takes an address that is silent or absent for one that the platform has removed. */
 class NameTruster extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
-    if (input.kind !== "looked" || this.genesisId === "") return super.step(input, now);
+    if (input.kind !== "looked" || this.clusterId === "") return super.step(input, now);
     const sights = input.sights.map((sight) => {
       return {
         ...sight,

@@ -14,8 +14,8 @@ export class WrappedNode implements NodeMachine {
     this.core = createCoreNode(options, ports, now);
   }
 
-  get genesisId(): string {
-    return this.core.genesisId;
+  get clusterId(): string {
+    return this.core.clusterId;
   }
 
   get view() {
@@ -50,8 +50,8 @@ export class WrappedNode implements NodeMachine {
     return this.core.standing?.(now);
   }
 
-  wouldJoin(genesisId: string, now: Now): boolean {
-    return this.core.wouldJoin?.(genesisId, now) ?? true;
+  wouldJoin(clusterId: string, now: Now): boolean {
+    return this.core.wouldJoin?.(clusterId, now) ?? true;
   }
 
   deadline(): number {

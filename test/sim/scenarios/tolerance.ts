@@ -186,7 +186,7 @@ function plainWrites(prefix: string, write: WriteMode): Call[] {
 /** The writes that need a quorum even in mode `async`. */
 function quorumWrites(prefix: string, write: WriteMode): Call[] {
   const members = packRecords("set", [[Uint8Array.of(1), NO_PAYLOAD]]);
-  const change = { type: "edit", operation: "put", members, by: 0, ttlMs: 0, terms: undefined } as const;
+  const change = { type: "edit", operation: "put", members, by: 0, ttlMs: 0, metadata: undefined } as const;
   const items = [{ key: `${prefix}account`, ifVersion: 0, value: "1" }];
   const state = { holder: "c1", leaseMs: 10_000, beat: 1, beatAt: 0, token: 0, as: "", waiting: [] };
   return [

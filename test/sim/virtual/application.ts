@@ -22,7 +22,7 @@ export class SimulatedApplication implements Endpoint, VirtualProcess {
   readonly epoch = 1;
   readonly isRunning = true;
   readonly isResponsive = true;
-  readonly genesisId = "";
+  readonly clusterId = "";
   readonly queue: EventQueue;
   readonly loop: ProcessLoop;
   readonly #world: World;
@@ -77,7 +77,7 @@ export class SimulatedApplication implements Endpoint, VirtualProcess {
       this.#handlers.delete(connection);
       connections.close(connection, 0);
     };
-    const remote = { genesisId: connection.genesisId, capabilities: CAPABILITIES, access: OPEN_ACCESS };
+    const remote = { clusterId: connection.clusterId, capabilities: CAPABILITIES, access: OPEN_ACCESS };
     return { remote, send, terminate, isOpen: true, bufferedBytes: 0 } as unknown as Link;
   }
 

@@ -24,7 +24,7 @@ export interface Peer {
   readonly address: string;
   readonly generation: number;
   /** The peer's cluster ID when the connection opened; "" if it had no cluster. */
-  readonly genesisId: string;
+  readonly clusterId: string;
   readonly standing?: ClusterStanding | undefined;
 }
 
@@ -162,9 +162,9 @@ export class Channels {
   }
 
   /** Cuts the links to nodes of other clusters. */
-  unlinkExcept(genesisId: string): void {
+  unlinkExcept(clusterId: string): void {
     for (const channel of this.#byName.values())
-      if (channel.links.some(({ id }) => this.#peers.get(id)!.genesisId !== genesisId)) this.#cut(channel);
+      if (channel.links.some(({ id }) => this.#peers.get(id)!.clusterId !== clusterId)) this.#cut(channel);
   }
 
   #cut(channel: Channel): void {

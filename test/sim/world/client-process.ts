@@ -140,8 +140,8 @@ export class ClientProcess implements Endpoint {
   }
 
   /** The cluster ID of the client's open connections, as in the real client; "" if there are none. */
-  get genesisId(): string {
-    return this.#links.values().next().value?.genesisId ?? "";
+  get clusterId(): string {
+    return this.#links.values().next().value?.clusterId ?? "";
   }
 
   introduce(): undefined {
@@ -240,7 +240,7 @@ export class ClientProcess implements Endpoint {
               this.#env.connections.close(connection, 0);
               return;
             }
-            if (![connection.genesisId, ""].includes(this.genesisId)) {
+            if (![connection.clusterId, ""].includes(this.clusterId)) {
               this.#env.connections.close(connection, 0);
               this.#step({ kind: "link", address, isUp: false });
               return;

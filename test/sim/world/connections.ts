@@ -31,7 +31,7 @@ export interface Endpoint extends ChargedProcess {
   /** False while paused or stalled: nothing is accepted or read. */
   readonly isResponsive: boolean;
   /** The cluster ID; "" while unknown. Processes of different clusters refuse each other. */
-  readonly genesisId: string;
+  readonly clusterId: string;
   /** Returns the identity that a node presents in a handshake; `undefined` for a client. */
   introduce(): NodeIdentity | undefined;
   /** Reports that another node has contacted this one. A node without a cluster uses this for discovery. */
@@ -39,7 +39,7 @@ export interface Endpoint extends ChargedProcess {
   /** Reports that a dialled node answered, but belongs to another cluster or to none. */
   met?(node: NodeIdentity): void;
   /** Whether this node, while it has no cluster, would join the given cluster. @default always */
-  wouldJoin?(genesisId: string): boolean;
+  wouldJoin?(clusterId: string): boolean;
   /** A connection is ready for use. */
   opened(connection: Connection, side: SideIndex): void;
   /** No messages stand for a part of a large frame that has crossed the connection, in either direction. */
@@ -73,7 +73,7 @@ export interface Connection {
   /** What the handshake negotiated; `undefined` if both sides run the current build. */
   readonly capabilities: readonly string[] | undefined;
   /** The acceptor's cluster ID at the handshake. */
-  readonly genesisId: string;
+  readonly clusterId: string;
 }
 
 export interface HeldFrame {
@@ -282,7 +282,7 @@ export class Connections {
       path,
       sides: [newSide(dialler), newSide(acceptor)],
       capabilities: sharedCapabilities(dialler.release, acceptor.release),
-      genesisId: acceptor.genesisId,
+      clusterId: acceptor.clusterId,
     };
     for (const { endpoint } of connection.sides) {
       let open = this.#open.get(endpoint.host);
@@ -465,7 +465,7 @@ function newSide(endpoint: Endpoint): Side {
  * have none and be willing to join.
  */
 function isSameCluster(dialler: Endpoint, acceptor: Endpoint): boolean {
-  if (acceptor.genesisId === "") return false;
-  if (dialler.genesisId === "") return dialler.wouldJoin?.(acceptor.genesisId) ?? true;
-  return dialler.genesisId === acceptor.genesisId;
+  if (acceptor.clusterId === "") return false;
+  if (dialler.clusterId === "") return dialler.wouldJoin?.(acceptor.clusterId) ?? true;
+  return dialler.clusterId === acceptor.clusterId;
 }

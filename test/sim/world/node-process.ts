@@ -41,7 +41,7 @@ import { load, type Snapshot, SnapshotWriting } from "./snapshots.ts";
 
 /** A NodeCore, or something that stands in for it. */
 export interface NodeMachine extends Machine<Input, Effect> {
-  readonly genesisId: string;
+  readonly clusterId: string;
   /** Returns the node's status; `undefined` for a test double that has none. */
   status(now: Now): NodeStatus | undefined;
   /** See {@link NodeCore.lineage}. */
@@ -159,8 +159,8 @@ export class NodeProcess implements Endpoint {
     return this.loop.isResponsive;
   }
 
-  get genesisId(): string {
-    return this.#core?.genesisId ?? "";
+  get clusterId(): string {
+    return this.#core?.clusterId ?? "";
   }
 
   get address(): string {
@@ -217,7 +217,7 @@ export class NodeProcess implements Endpoint {
   #load(store: Store): WarmStart | undefined {
     const file = this.disk.at(-1);
     if (this.#env.snapshotEveryMs === 0) return undefined;
-    if (file === undefined) return { genesisId: "", wallMs: 0, members: [], rules: [] };
+    if (file === undefined) return { clusterId: "", wallMs: 0, members: [], rules: [] };
     const { stop } = file;
     if (stop === "clean") this.#recordStop(undefined);
     return { ...file.warm, stop, preparedKeys: load(file, store, this.loop.now.wallMs) };
@@ -370,10 +370,10 @@ export class NodeProcess implements Endpoint {
       const { endpoint } = connection.sides[side === 0 ? 1 : 0];
       if (endpoint.role === "client") return this.#clientOpened(connection, side);
       const peer = endpoint as NodeProcess;
-      const { genesisId } = side === 0 ? connection : peer;
-      const identity = { ...peer.introduce(), genesisId };
+      const { clusterId } = side === 0 ? connection : peer;
+      const identity = { ...peer.introduce(), clusterId };
       const isLaterLinked = this.#channels.isLaterLinked(connection, identity);
-      const notice = genesisId === "" ? undefined : this.#core?.noticeIfSuperseded?.(identity, isLaterLinked);
+      const notice = clusterId === "" ? undefined : this.#core?.noticeIfSuperseded?.(identity, isLaterLinked);
       if (notice === undefined) return this.#channels.opened(connection, identity);
       const { connections, queue } = this.#env;
       connections.send(connection, side, [notice]);
@@ -385,9 +385,9 @@ export class NodeProcess implements Endpoint {
 
   received(connection: Connection, side: SideIndex, messages: readonly Message[]): void {
     this.#accept(connection, side, () => {
-      const { epoch, genesisId } = this;
-      const known = this.#channels.peerOf(connection)?.genesisId ?? "";
-      if (genesisId !== "" && known !== "" && known !== genesisId) {
+      const { epoch, clusterId } = this;
+      const known = this.#channels.peerOf(connection)?.clusterId ?? "";
+      if (clusterId !== "" && known !== "" && known !== clusterId) {
         this.#env.connections.close(connection, side);
         this.#channels.closed(connection);
         return;
@@ -421,7 +421,7 @@ export class NodeProcess implements Endpoint {
       return;
     }
     const peer = this.#channels.peerOf(connection);
-    if (peer === undefined || (this.genesisId === "" && !this.#isTable(peer, message))) return;
+    if (peer === undefined || (this.clusterId === "" && !this.#isTable(peer, message))) return;
     if (connection.path === "peer" && !isGossip(message)) {
       this.#step({ kind: "peer", from: peer.id, message: message as PeerMessage });
     } else {
@@ -433,13 +433,13 @@ export class NodeProcess implements Endpoint {
   /**
    * As in server/links/peer-links.ts: a node without a cluster accepts only a member table, and joins by it.
    */
-  #isTable({ id, genesisId }: Peer, message: Message): boolean {
+  #isTable({ id, clusterId }: Peer, message: Message): boolean {
     const isTable = message.kind === "sync" && message.records.some((record) => record.id === id);
-    if (isTable && genesisId !== "") {
-      this.#step({ kind: "genesis", genesisId });
-      this.#channels.unlinkExcept(genesisId);
+    if (isTable && clusterId !== "") {
+      this.#step({ kind: "clusterId", clusterId });
+      this.#channels.unlinkExcept(clusterId);
     }
-    return isTable && genesisId !== "";
+    return isTable && clusterId !== "";
   }
 
   #clientOpened(connection: Connection, side: SideIndex): void {
@@ -504,7 +504,7 @@ export class NodeProcess implements Endpoint {
       } else if (effect.kind === "publish") {
         for (const [client, { connection }] of this.#clients) {
           const update =
-            connection.capabilities?.includes(TOPOLOGY_NEWS) === false ? effect.topology : effect.news;
+            connection.capabilities?.includes(TOPOLOGY_NEWS) === false ? effect.topology : effect.update;
           add(`client ${client}`, update, (messages) => this.#reply(client, messages));
         }
       } else if (effect.kind === "event") {
@@ -554,7 +554,7 @@ export class NodeProcess implements Endpoint {
       prng: this.#prng,
       accept: (work) => this.loop.accept(work),
       news: (member, path, isUp, capabilities, peer) => {
-        const clusterAgeMs = peer?.genesisId === this.genesisId ? peer.standing?.ageMs : undefined;
+        const clusterAgeMs = peer?.clusterId === this.clusterId ? peer.standing?.ageMs : undefined;
         this.#step({ kind: "link", member, path, isUp, clusterAgeMs, ...(capabilities && { capabilities }) });
       },
       refused: (member) => this.#step({ kind: "refused", member }),
@@ -613,7 +613,7 @@ export class NodeProcess implements Endpoint {
         connections.call(this, address, (who, isRefused) => {
           const isSelf = who?.id === this.id && who.generation === this.introduce().generation;
           if (who !== undefined) this.met(who);
-          const isRejected = who !== undefined && this.#rejects(who.genesisId);
+          const isRejected = who !== undefined && this.#rejects(who.clusterId);
           if (who === undefined || isRejected || (who.id === this.id && !isSelf)) sight.isWhole = false;
           else if (isSelf) sight.hasSelf = true;
           else sight.met.push(who);
@@ -631,14 +631,14 @@ export class NodeProcess implements Endpoint {
 
   introduce(): NodeIdentity {
     const generation = this.#core?.linkGeneration ?? this.#generation;
-    const { id, address, genesisId, founds } = this;
+    const { id, address, clusterId, founds } = this;
     const isWarm = this.#core?.isWarm === true;
     const standing = supports(this.release, MERGE) ? this.#core?.standing?.(this.loop.now) : undefined;
-    return { id, generation, address, genesisId, founds, isWarm, standing };
+    return { id, generation, address, clusterId, founds, isWarm, standing };
   }
 
   called(by: NodeIdentity): void {
-    if (this.genesisId === "") this.loop.accept(() => this.#step({ kind: "called", by }));
+    if (this.clusterId === "") this.loop.accept(() => this.#step({ kind: "called", by }));
     else this.met(by);
   }
 
@@ -646,14 +646,14 @@ export class NodeProcess implements Endpoint {
     if (canMerge(node, this.introduce())) this.loop.accept(() => this.#step({ kind: "rival", node }));
   }
 
-  wouldJoin(genesisId: string): boolean {
-    return this.#core?.wouldJoin?.(genesisId, this.loop.now) ?? true;
+  wouldJoin(clusterId: string): boolean {
+    return this.#core?.wouldJoin?.(clusterId, this.loop.now) ?? true;
   }
 
   /** As in server/links/peer-links.ts: whether a node of that cluster is turned away. */
-  #rejects(genesisId: string): boolean {
-    if (genesisId === "") return false;
-    return this.genesisId === "" ? !this.wouldJoin(genesisId) : genesisId !== this.genesisId;
+  #rejects(clusterId: string): boolean {
+    if (clusterId === "") return false;
+    return this.clusterId === "" ? !this.wouldJoin(clusterId) : clusterId !== this.clusterId;
   }
 
   #forgetConnections(): void {

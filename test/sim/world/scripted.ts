@@ -12,7 +12,7 @@ export interface Logged {
 
 /** A fake node that sends numbered pings to another node at a steady rate, and logs its inputs. */
 export class ScriptedNode implements NodeMachine {
-  readonly genesisId = "scripted";
+  readonly clusterId = "scripted";
   readonly log: Logged[] = [];
   /** Effects that the next step will return. */
   readonly toDo: Effect[] = [];

@@ -33,7 +33,7 @@ export interface Snapshot {
 }
 
 /** The snapshot metadata that is known when writing begins. */
-type About = Omit<Snapshot, "warm" | "bytes"> & Pick<WarmStart, "genesisId" | "members">;
+type About = Omit<Snapshot, "warm" | "bytes"> & Pick<WarmStart, "clusterId" | "members">;
 
 /** A snapshot that is being written. */
 export class SnapshotWriting {
@@ -59,10 +59,10 @@ export class SnapshotWriting {
   }
 
   #file(): Snapshot {
-    const { genesisId, members, beganMs, wallMs } = this.#about;
+    const { clusterId, members, beganMs, wallMs } = this.#about;
     const rules = this.#walk.rules();
     return {
-      warm: { genesisId, wallMs, members, rules },
+      warm: { clusterId, wallMs, members, rules },
       bytes: Buffer.from(this.#frames.bytes),
       beganMs,
       wallMs,

@@ -249,8 +249,8 @@ export class CoreClient implements ClientMachine {
       }
       case "keep": {
         const { value, claim, ttlMs } = operation;
-        const terms = { staleMs: 0, loadMs: 0, since: claim.version, tags: [this.#tagOf(key)] };
-        const bytes = withMetadata(this.#encoder.encode(value), VALUE_FORMAT.text, terms);
+        const metadata = { staleMs: 0, loadMs: 0, since: claim.version, tags: [this.#tagOf(key)] };
+        const bytes = withMetadata(this.#encoder.encode(value), VALUE_FORMAT.text, metadata);
         const expiresAt = Math.ceil(this.#core.clusterWallMs(now.wallMs) + ttlMs);
         const { version: ifVersion } = claim;
         const put = { type: "put", value: bytes, format: VALUE_FORMAT.msgpack, expiresAt } as const;

@@ -227,7 +227,7 @@ export class World implements NodeObserver {
       ...this.#options.node,
       address: node.address === "" ? `${id}:7400` : node.address,
       seeds: isFounder ? [] : others.map(({ address }) => address),
-      genesisId: isFounder ? `genesis-${this.seed}-${this.nowMs}` : "",
+      clusterId: isFounder ? `cluster-${this.seed}-${this.nowMs}` : "",
       ...overrides,
     });
     this.trace("world", () => `start ${id} at ${node.address} ${node.release?.name ?? ""}`.trimEnd());
@@ -254,7 +254,7 @@ export class World implements NodeObserver {
     this.nodes.set(id, twin);
     const seeds = this.running.filter((node) => node !== old && node !== twin).map(({ address }) => address);
     const address = takesAddress ? old.address : `${host}:7400`;
-    twin.start({ ...this.#options.node, address, seeds, genesisId: "" });
+    twin.start({ ...this.#options.node, address, seeds, clusterId: "" });
     this.trace("world", () => `start a twin of ${id}`);
     return twin;
   }

@@ -27,7 +27,7 @@ export interface FrameFuzz {
   readonly seed: number;
   readonly frames: number;
   /** The cluster ID, which the handshake on node-to-node endpoints requires. */
-  readonly genesisId: string;
+  readonly clusterId: string;
   /** Makes a normal client call. Returns a description of the problem, or `undefined` on success. */
   honest(): Promise<string | undefined>;
 }
@@ -190,7 +190,7 @@ function answeredIn(data: Buffer): readonly number[] {
 }
 
 /** Opens a connection and completes the handshake. The caller then sends raw frames on it. */
-async function greet({ address, path, genesisId }: FrameFuzz): Promise<WebSocket> {
+async function greet({ address, path, clusterId }: FrameFuzz): Promise<WebSocket> {
   const webSocket = new WebSocket(`ws://${address}/${path}`, { perMessageDeflate: false });
   webSocket.on("error", () => {});
   await once(webSocket, "open");
@@ -199,7 +199,7 @@ async function greet({ address, path, genesisId }: FrameFuzz): Promise<WebSocket
   const identity: LocalIdentity =
     path === "client"
       ? clientIdentity({ clusterName, clientId: 7 })
-      : { role: "node", clusterName, genesisId, clientId: 0, ...place };
+      : { role: "node", clusterName, clusterId, clientId: 0, ...place };
   const handshake = new DialerHandshake(identity, path);
   webSocket.send(handshake.hello);
   const [data] = (await once(webSocket, "message")) as [Buffer];

@@ -35,7 +35,9 @@ let hasEnded = false;
 node.child.once("exit", () => {
   hasEnded = true;
 });
-const { genesisId } = JSON.parse((await httpGet(address, "/status")).body) as { genesisId: string };
+const { genesisId: clusterId } = JSON.parse((await httpGet(address, "/status")).body) as {
+  genesisId: string;
+};
 const rss = () => residentBytesOf(node.pid);
 const startBytes = rss();
 const cache = await connect(`ringhold://${address}`, { timeout: 5_000 });
@@ -82,10 +84,10 @@ async function part(name: string, run: () => Promise<{ readonly wrong: readonly 
 
 const hashes = await loadHashes();
 await part("decoder", async () => ({ ...fuzzDecoder(seed, 10 * frames), wrong: [] }));
-await part("client frames", () => fuzzFrames({ address, path: "client", seed, frames, genesisId, honest }));
+await part("client frames", () => fuzzFrames({ address, path: "client", seed, frames, clusterId, honest }));
 await part("http", () => fuzzHttp(address, seed, Math.ceil(frames / 20)));
 await part("sdk arguments", () => fuzzArguments(cache, seed, Math.ceil(frames / 10)));
-await part("redis door", () =>
+await part("redis server", () =>
   fuzzRedis({ port: Number(node.redisAddress!.split(":")[1]), seed, requests: frames, rss }),
 );
 await part("core, clients", async () => ({ wrong: fuzzClientCore(hashes, seed, Math.ceil(frames / 200)) }));
@@ -95,7 +97,7 @@ await part("core, members", async () => {
 });
 for (const path of ["peer", "gossip"] as const) {
   await part(`${path} frames`, () =>
-    fuzzFrames({ address, path, seed, frames: Math.ceil(frames / 2), genesisId, honest: isAlive }),
+    fuzzFrames({ address, path, seed, frames: Math.ceil(frames / 2), clusterId, honest: isAlive }),
   );
 }
 await cache.close();

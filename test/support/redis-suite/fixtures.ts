@@ -11,22 +11,22 @@ const LIMITS = { argumentsMax: 65_536, argumentBytesMax: 2 ** 24, requestBytesMa
 
 class Passage {
   readonly #client: Socket;
-  readonly #door: Socket;
+  readonly #server: Socket;
   readonly #parser = new RequestParser(LIMITS);
   #replies = "";
   #onReply: () => void = () => {};
   #isBusy = false;
 
-  constructor(client: Socket, doorPort: number) {
+  constructor(client: Socket, serverPort: number) {
     this.#client = client;
-    this.#door = connectTcp(doorPort, "127.0.0.1");
-    this.#door.on("data", (chunk) => {
+    this.#server = connectTcp(serverPort, "127.0.0.1");
+    this.#server.on("data", (chunk) => {
       this.#replies += chunk.toString("latin1");
       this.#onReply();
     });
-    this.#door.on("close", () => client.destroy());
-    for (const socket of [client, this.#door]) socket.on("error", () => {});
-    client.on("close", () => this.#door.destroy());
+    this.#server.on("close", () => client.destroy());
+    for (const socket of [client, this.#server]) socket.on("error", () => {});
+    client.on("close", () => this.#server.destroy());
     client.on("data", (chunk: Buffer) => {
       this.#parser.push(chunk);
       void this.#work();
@@ -50,7 +50,7 @@ class Passage {
       return;
     }
     const parts = request.flatMap((arg) => [Buffer.from(`$${arg.length}\r\n`), arg, Buffer.from("\r\n")]);
-    this.#door.write(Buffer.concat([Buffer.from(`*${request.length}\r\n`), ...parts]));
+    this.#server.write(Buffer.concat([Buffer.from(`*${request.length}\r\n`), ...parts]));
     this.#client.write(await this.#reply(), "latin1");
   }
 
@@ -62,10 +62,10 @@ class Passage {
         this.#replies = this.#replies.slice(end);
         return reply;
       }
-      if (this.#door.destroyed) return "";
+      if (this.#server.destroyed) return "";
       await new Promise<void>((resolve) => {
         this.#onReply = resolve;
-        this.#door.once("close", () => resolve());
+        this.#server.once("close", () => resolve());
       });
     }
   }

@@ -33,7 +33,7 @@ async function open(options: NodeOptions = {}, core = new ScriptedCore()) {
   let coreOptions: NodeCoreOptions | undefined;
   const server = await openServer({ listen: "127.0.0.1:0", name: "n1", ...options }, (given) => {
     coreOptions = given;
-    core.genesisId = given.genesisId;
+    core.clusterId = given.clusterId;
     return core;
   });
   running.push(server);
@@ -65,7 +65,7 @@ async function dial(
     identity: {
       role: isClient ? "client" : "node",
       clusterName: "ringhold",
-      genesisId: "",
+      clusterId: "",
       id: isClient ? "" : "n2",
       generation: isClient ? 0 : 1,
       address: isClient ? "" : "127.0.0.1:2",
@@ -135,7 +135,7 @@ describe("openServer", () => {
       clusterName: "c1",
       seeds: [],
     });
-    expect(coreOptions.genesisId).toMatch(/^[0-9a-f]{16}$/);
+    expect(coreOptions.clusterId).toMatch(/^[0-9a-f]{16}$/);
     expect(Math.abs(coreOptions.generation - Date.now())).toBeLessThan(60_000);
   });
 
@@ -144,7 +144,7 @@ describe("openServer", () => {
 
     const { coreOptions } = await open({ join: seed });
 
-    expect(coreOptions).toMatchObject({ genesisId: "", seeds: [seed] });
+    expect(coreOptions).toMatchObject({ clusterId: "", seeds: [seed] });
   });
 
   test("advertises what it is told to, with the bound port for port 0", async () => {
@@ -256,7 +256,7 @@ describe("openServer", () => {
       body: "not ready: 12 slots lack a copy\n",
     });
     expect(await ask(server.address, "/safez")).toEqual({ status: 503, body: "12 slots lack a copy\n" });
-    core.genesisId = "";
+    core.clusterId = "";
     expect((await ask(server.address, "/readyz")).body).toBe("not ready: no cluster yet, see the log\n");
     expect((await ask(server.address, "/metrics")).body).toContain("\nringhold_ready 0\n");
   });
@@ -287,11 +287,11 @@ describe("openServer", () => {
     core.nextDeadlineMs = 0;
 
     await open({ join: seed.server.address }, core);
-    await until(() => core.kinds.includes("genesis"));
+    await until(() => core.kinds.includes("clusterId"));
 
-    expect(core.inputs).toContainEqual({ kind: "genesis", genesisId: seed.core.genesisId });
+    expect(core.inputs).toContainEqual({ kind: "clusterId", clusterId: seed.core.clusterId });
     await until(() => core.kinds.includes("looked"));
-    const met = [expect.objectContaining({ id: "seed", genesisId: seed.core.genesisId })];
+    const met = [expect.objectContaining({ id: "seed", clusterId: seed.core.clusterId })];
     expect(core.inputs).toContainEqual({
       kind: "looked",
       sights: [expect.objectContaining({ at: seed.server.address, met, isWhole: true })],
@@ -486,7 +486,7 @@ describe("RunningServer.leave", () => {
 describe("startServer", () => {
   const start = (options: NodeOptions, core = new ScriptedCore()) =>
     startServer({ listen: "127.0.0.1:0", name: "n1", ...options }, (given) => {
-      core.genesisId = given.genesisId;
+      core.clusterId = given.clusterId;
       return core;
     }).then((server) => {
       running.push(server);

@@ -59,7 +59,7 @@ describe("ringhold", () => {
       /^error: option --memory must be.*received 1024/,
     ],
     [
-      "ports of nodes and of Redis doors that overlap",
+      "ports of nodes and of Redis servers that overlap",
       ["cluster", "start", "--nodes", "2", "--port", "7400", "--redis-port", "7401"],
       {},
       /2 nodes \(--port 7400\) and their Redis servers \(--redis-port 7401\) would share ports/,

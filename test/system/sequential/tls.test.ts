@@ -74,7 +74,7 @@ const SILENT = { error: () => {}, warn: () => {}, info: () => {}, debug: () => {
 const PEER: LocalIdentity = {
   role: "node",
   clusterName: "ringhold",
-  genesisId: "",
+  clusterId: "",
   id: "x",
   generation: 1,
   address: await closedAddress(),

@@ -63,7 +63,7 @@ export class FakeNode {
       identity: () => ({
         role: "node",
         clusterName,
-        genesisId: this.#cluster.genesisId,
+        clusterId: this.#cluster.clusterId,
         id: this.id,
         generation: 1,
         address: this.address,
@@ -114,7 +114,7 @@ export class FakeNode {
 export class FakeCluster {
   readonly options: FakeClusterOptions;
   readonly nodes: FakeNode[];
-  readonly genesisId: string;
+  readonly clusterId: string;
   readonly #store = new Map<string, Stored>();
   #hashes: Awaited<ReturnType<typeof loadHashes>> | undefined;
   #version = 0;
@@ -122,7 +122,7 @@ export class FakeCluster {
 
   constructor(options: FakeClusterOptions = {}) {
     this.options = options;
-    this.genesisId = `genesis-${Math.floor(performance.now() * 1000)}`;
+    this.clusterId = `cluster-${Math.floor(performance.now() * 1000)}`;
     this.nodes = Array.from({ length: options.nodes ?? 3 }, (_, index) => new FakeNode(`n${index}`, this));
   }
 
@@ -197,7 +197,7 @@ export class FakeCluster {
         const { key, value, format, expiresAt } = request.entry;
         const version = ++this.#version;
         this.#store.set(key, { value: value?.slice() ?? new Uint8Array(0), format, version, expiresAt });
-        return { kind: "replicated", id, status: "stored", counts: true, heldVersion: version };
+        return { kind: "replicated", id, status: "stored", isInSync: true, heldVersion: version };
       }
       case "confirm":
       case "use":

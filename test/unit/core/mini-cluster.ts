@@ -37,7 +37,7 @@ export class MiniCluster {
   readonly events: { readonly node: string; readonly event: NodeEvent }[] = [];
   readonly replies: ClientReply[] = [];
   /** The topology updates that each node has sent to its clients. */
-  readonly published: { readonly node: string; readonly news: Topology | TopologyUpdate }[] = [];
+  readonly published: { readonly node: string; readonly update: Topology | TopologyUpdate }[] = [];
   readonly #hashes: Hashes;
   readonly #happenings = new Heap<Happening>((a, b) => a.atMs - b.atMs || a.order - b.order);
   #nowMs = 1_000;
@@ -90,7 +90,7 @@ export class MiniCluster {
       address,
       generation: this.#generation,
       seeds: others,
-      genesisId: isFounder ? "genesis" : "",
+      clusterId: isFounder ? "genesis" : "",
       ...over,
     });
     const store = new SegmentStore({ bytesMax: 64 * 1024 * 1024 }, this.#hashes);
@@ -199,7 +199,7 @@ export class MiniCluster {
     for (const effect of effects) {
       if (effect.kind === "event") this.events.push({ node: from, event: effect.event });
       if (effect.kind === "reply") this.replies.push(effect.message);
-      if (effect.kind === "publish") this.published.push({ node: from, news: effect.news });
+      if (effect.kind === "publish") this.published.push({ node: from, update: effect.update });
       if (effect.kind === "send") this.#deliver(from, effect);
       if (effect.kind === "look") this.#look(from, effect.at);
     }
@@ -217,7 +217,7 @@ export class MiniCluster {
         if (!isUp || this.nodes.get(from)?.isUp !== true) return { at: address, met: [], isWhole: false };
         this.input(id, { kind: "called", by: this.#introduction(from) });
         const who = this.#introduction(id);
-        if (who.genesisId !== "") this.input(from, { kind: "genesis", genesisId: who.genesisId });
+        if (who.clusterId !== "") this.input(from, { kind: "clusterId", clusterId: who.clusterId });
         return { at: address, met: [who], isWhole: true };
       });
       this.input(from, { kind: "looked", sights });
@@ -227,7 +227,7 @@ export class MiniCluster {
   #introduction(name: string): NodeIdentity {
     const { address, core, generation } = this.nodes.get(name)!;
     const { id } = resolveNodeCoreOptions({ id: name, address, generation });
-    return { id, address, generation, genesisId: core.genesisId, founds: true };
+    return { id, address, generation, clusterId: core.clusterId, founds: true };
   }
 
   #deliver(from: string, effect: Extract<Effect, { kind: "send" }>): void {

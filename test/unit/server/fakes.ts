@@ -23,7 +23,7 @@ export class ScriptedCore implements NodeMachine {
   readonly times: Now[] = [];
   respond: (input: Input, now: Now) => readonly Effect[] = () => [];
   nextDeadlineMs = Number.POSITIVE_INFINITY;
-  genesisId = "";
+  clusterId = "";
   get isReady(): boolean {
     return this.statusNow.isReady;
   }
@@ -33,7 +33,7 @@ export class ScriptedCore implements NodeMachine {
   step(input: Input, now: Now): readonly Effect[] {
     this.inputs.push(input);
     this.times.push(now);
-    if (input.kind === "genesis") this.genesisId = input.genesisId;
+    if (input.kind === "clusterId") this.clusterId = input.clusterId;
     return this.respond(input, now);
   }
 
@@ -142,7 +142,7 @@ export class FakeLink implements Link {
     this.remote = {
       role: path === "client" ? "client" : "node",
       clusterName: "ringhold",
-      genesisId: "g1",
+      clusterId: "g1",
       id: path === "client" ? "" : "n2",
       generation: 1,
       address: "127.0.0.1:2",

@@ -24,11 +24,11 @@ test("RestoredStore.reuse reopens transactions, and empties a store that inherit
   await restored.reuse(setup, { head: { ...HEAD, wallMs }, stop: "clean" });
 
   expect(restored.warm).toMatchObject({
-    genesisId: HEAD.genesisId,
+    clusterId: HEAD.genesisId,
     preparedKeys: ["prepared"],
     stop: "clean",
   });
   expect(restored.store.peek(slotOfKey(record), record)?.expiresAt).toBeGreaterThan(wallMs + 600_000);
   await restored.reuse(setup, undefined);
-  expect([restored.warm.genesisId, contentOf(restored.store)]).toEqual(["", []]);
+  expect([restored.warm.clusterId, contentOf(restored.store)]).toEqual(["", []]);
 });

@@ -21,7 +21,7 @@ function setUp() {
     unlink: () => log.push("unlink"),
     look: (at) => log.push(`look ${at.join()}`),
     reply: (client, { kind }) => log.push(`reply ${client} ${kind}`),
-    publish: ({ news }) => log.push(`publish ${news.kind}`),
+    publish: ({ update }) => log.push(`publish ${update.kind}`),
     onEvent: ({ type }) => log.push(`event ${type}`),
     onReleased: () => log.push("released"),
     onBeat: () => {},

@@ -191,7 +191,7 @@ describe("encodeFrame", () => {
         kind: "replicated",
         id: 2 ** 32 - 1,
         status: "newer",
-        counts: true,
+        isInSync: true,
         heldVersion,
       };
       expect(decode(encodeFrame([message]), { path: "peer", from: "node" })).toEqual([message]);

@@ -135,7 +135,7 @@ const FRAMES: readonly (readonly [string, Source, readonly Message[], string])[]
     FROM_PEER,
     [
       { kind: "replicate", id: 7, ringId: RING, purpose: "hint", entry: ENTRY, over: 2 ** 52, notAfter: 0 },
-      { kind: "replicated", id: 7, status: "stored", counts: true, heldVersion: ENTRY.version },
+      { kind: "replicated", id: 7, status: "stored", isInSync: true, heldVersion: ENTRY.version },
     ],
     "dd000000030192edc6000000520100000011070001101030313233343536373839616263646566100210016b" +
       "80010000000000304340efbeadde8000008056febc78421001100110026869104d402c010000100180000000" +
@@ -174,7 +174,7 @@ const FRAMES: readonly (readonly [string, Source, readonly Message[], string])[]
         kind: "pull",
         id: 1,
         ringId: RING,
-        isRehearsal: false,
+        isPreCopy: false,
         slots: [0, 16_383] as Slot[],
         digests: [
           { sum: 0, count: 0 },
@@ -351,7 +351,7 @@ describe("the bytes of the handshake do not change", () => {
   const identity: Identity = {
     role: "node",
     clusterName: "c",
-    genesisId: "g1",
+    clusterId: "g1",
     id: "n1",
     generation: 1_700_000_000_000,
     address: "127.0.0.1:7400",
@@ -468,7 +468,7 @@ test("messages about part of a collection have their own numbers, and need a cap
   }
 });
 
-test.each([{}, { isPinned: true, terms: Uint8Array.of(1) } as const])(
+test.each([{}, { isPinned: true, metadata: Uint8Array.of(1) } as const])(
   "an increment with wantsExpiry and its reply survive forwarding, behind a capability (%#)",
   (more) => {
     const change = { type: "increment", by: 1, ttlMs: 2, wantsExpiry: true, ...more } as const;
@@ -492,7 +492,7 @@ test("a pull with fingerprints and its reply have their own wire numbers, and re
     {
       kind: "pull",
       ...asked,
-      isRehearsal: true,
+      isPreCopy: true,
       listing: { fingerprints: [bytes], floors: [3], until: "k" },
     },
     { kind: "pullLoaded", ...asked, listing: { fingerprints: [undefined, bytes], floors: [], until: "" } },
@@ -525,7 +525,7 @@ test("a promise gets its own wire number and capability when it lists stored ver
   const read = {
     id: 1,
     status: "ok",
-    counts: true,
+    isInSync: true,
     isNewcomer: false,
     entry: undefined,
     clearedVersion: 9,

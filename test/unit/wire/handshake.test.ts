@@ -19,7 +19,7 @@ import { HANDSHAKE_BYTES_MAX } from "../../../src/wire/limits.ts";
 const NODE: Identity = {
   role: "node",
   clusterName: "prod",
-  genesisId: "g1",
+  clusterId: "g1",
   id: "n1",
   generation: 5,
   address: "10.0.0.1:7400",
@@ -34,7 +34,7 @@ const CLIENT: Identity = {
   generation: 0,
   address: "",
   clientId: 77,
-  genesisId: "",
+  clusterId: "",
   ring: ringIdentity(0),
 };
 const HELLO: Hello = {
@@ -97,8 +97,8 @@ describe("checkHello", () => {
     ["two nodes on the gossip path", OTHER, "gossip"],
     ["a node and a client", CLIENT, "client"],
     ["a client that does not care for the cluster's name", { ...CLIENT, clusterName: "" }, "client"],
-    ["a client that knows the genesis", { ...CLIENT, genesisId: "g1" }, "client"],
-    ["a node that does not know the genesis yet", { ...OTHER, genesisId: "" }, "gossip"],
+    ["a client that knows the cluster ID", { ...CLIENT, clusterId: "g1" }, "client"],
+    ["a node that does not know the cluster ID yet", { ...OTHER, clusterId: "" }, "gossip"],
     ["a node that has restarted", { ...NODE, generation: 6 }, "gossip"],
   ] as const)("accepts %s", (_name, theirs, path) => {
     expect(checkHello(speaking(NODE), speaking(theirs), path)).toBeUndefined();
@@ -116,7 +116,7 @@ describe("checkHello", () => {
       'Cluster names differ: "prod" at node n1 (10.0.0.1:7400), "staging" at client 77',
     ],
     [
-      { ...OTHER, genesisId: "g2" },
+      { ...OTHER, clusterId: "g2" },
       "gossip",
       'Different clusters of the same name "prod": cluster ID g1 at node n1 (10.0.0.1:7400), g2 at node n2 (10.0.0.2:7400)',
     ],

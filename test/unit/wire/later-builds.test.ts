@@ -82,7 +82,7 @@ describe("A frame of a later build", () => {
       "an entry",
       PEER,
       {
-        ...{ kind: "readReply", id: 1, status: "ok", counts: true, isNewcomer: false, clearedVersion: 0 },
+        ...{ kind: "readReply", id: 1, status: "ok", isInSync: true, isNewcomer: false, clearedVersion: 0 },
         entry: {
           ...{ key: "k", version: 5, origin: 1, expiresAt: 0, format: 1, value: Uint8Array.of(65) },
           ...{ opClient: 0, opSeq: 0, opAttempt: 0 },
@@ -159,7 +159,7 @@ describe("A frame of a later build", () => {
 describe("A handshake of a later build", () => {
   const capabilities = Array.from({ length: 100 }, (_, index) => `later-${index}`);
   const node: Identity = {
-    ...{ role: "node", clusterName: "prod", genesisId: "g1", id: "n1", generation: 5 },
+    ...{ role: "node", clusterName: "prod", clusterId: "g1", id: "n1", generation: 5 },
     ...{ address: "10.0.0.1:7400", clientId: 0, ring: ringIdentity(3) },
   };
   const identity = [1, "prod", "g1", "n1", 5, "10.0.0.1:7400", 0, [16_384, 104, 1, 3, ...ADDED], ...ADDED];

@@ -100,14 +100,14 @@ const change = or(
     members: bytes,
     by: finite,
     ttlMs: millis,
-    terms: or(bytes, among(undefined)),
+    metadata: or(bytes, among(undefined)),
   }),
   shaped({ type: among("touch"), ttlMs: millis }),
   shaped({ type: among("increment"), by: finite, ttlMs: millis }),
   shaped({ type: among("increment"), by: finite, ttlMs: millis, integersOnly: among(true) }),
   shaped({ type: among("increment"), by: finite, ttlMs: millis, isPinned: among(true) }),
-  shaped({ type: among("increment"), by: finite, ttlMs: millis, terms: bytes }),
-  shaped({ type: among("increment"), by: finite, ttlMs: millis, terms: bytes, isPinned: among(true) }),
+  shaped({ type: among("increment"), by: finite, ttlMs: millis, metadata: bytes }),
+  shaped({ type: among("increment"), by: finite, ttlMs: millis, metadata: bytes, isPinned: among(true) }),
   shaped({
     type: among("put"),
     value: or(bytes, among(undefined)),
@@ -240,7 +240,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   readReply: {
     id: uint32,
     status: among("ok", "ring", "notReplica"),
-    counts: boolean,
+    isInSync: boolean,
     isNewcomer: boolean,
     entry: or(entry, among(undefined)),
     clearedVersion: count,
@@ -249,7 +249,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   replicate: {
     id: uint32,
     ringId,
-    purpose: among("client", "repair", "hint", "rehearsal"),
+    purpose: among("client", "repair", "hint", "preCopy"),
     entry,
     over: count,
     notAfter: millis,
@@ -257,7 +257,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   replicated: {
     id: uint32,
     status: among("stored", "newer", "fenced", "late", "clock", "ring", "notReplica", "full"),
-    counts: boolean,
+    isInSync: boolean,
     heldVersion: count,
   },
   clearReplica: {
@@ -273,7 +273,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   clearReplicaReply: {
     id: uint32,
     status: among("ok", "ring", "fenced"),
-    counts: listOf(boolean, 1024),
+    isInSync: listOf(boolean, 1024),
     newest: count,
     known: count,
   },
@@ -282,7 +282,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   pull: {
     id: uint32,
     ringId,
-    isRehearsal: boolean,
+    isPreCopy: boolean,
     slots: slots(1024),
     digests: listOf(shaped({ sum: count, count: uint32 }), 1024),
     after: text,
@@ -334,7 +334,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   promised: {
     id: uint32,
     status: among("ok", "ring", "notReplica"),
-    counts: boolean,
+    isInSync: boolean,
     isNewcomer: boolean,
     entry: or(entry, among(undefined)),
     clearedVersion: count,

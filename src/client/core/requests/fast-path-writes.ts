@@ -253,7 +253,7 @@ export class FastPathWrites {
       if (!message.elsewhere) set.isDenied = true;
     } else if (message.status === "stored") {
       set.stored |= bit;
-      if (message.counts) set.counted |= bit;
+      if (message.isInSync) set.counted |= bit;
     } else {
       set.refused |= bit;
       set.hasConflict ||= message.status === "newer";

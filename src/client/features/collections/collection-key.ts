@@ -35,7 +35,7 @@ import type { Decode } from "../../values/value-codec.ts";
 /** The TTL, tags and pinning of a collection. They apply only to the write that creates its key. */
 export type CollectionOptions = Omit<KeepOptions, "staleFor">;
 
-export interface CollectionKeyPorts extends Pick<CollectionEdit, "ttlMs" | "terms"> {
+export interface CollectionKeyPorts extends Pick<CollectionEdit, "ttlMs" | "metadata"> {
   readonly key: string;
   /** Returns the selected part of the collection, or its whole value. */
   read(select: Uint8Array, options: ReadOptions | undefined): Promise<GetReply>;
@@ -87,14 +87,14 @@ export class CollectionKey {
   ): Promise<number> {
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
     if (records.length === 0) return 0;
-    const { ttlMs, terms, write, bytesMax } = this.ports;
+    const { ttlMs, metadata, write, bytesMax } = this.ports;
     checkMemberCount(records.length, EDIT_MEMBERS_MAX);
     const members = packRecords(this.#kind, records);
     if (members.length > bytesMax()) {
       const message = `A collection may have at most ${bytesMax()} bytes, received ${members.length} bytes`;
       throw new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
     }
-    return Number(await write({ type: "edit", operation, members, by, ttlMs, terms }, given));
+    return Number(await write({ type: "edit", operation, members, by, ttlMs, metadata }, given));
   }
 
   async remove(members: unknown, options: unknown): Promise<number> {

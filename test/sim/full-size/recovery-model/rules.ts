@@ -157,5 +157,5 @@ function contenderOf({ state, view, hasMajority, first }: Group) {
   const isOut = !hasMajority || (view.ring.length === 1 && state.unlisted.includes(first.machine));
   const service = isOut ? "out" : first.companions === undefined ? "serving" : "unsure";
   const ageMs = (1 + state.clusters - view.cluster) * 8_000;
-  return { genesisId: `cluster${view.cluster}`, standing: { ageMs, service, isUnused: false } } as const;
+  return { clusterId: `cluster${view.cluster}`, standing: { ageMs, service, isUnused: false } } as const;
 }

@@ -56,7 +56,7 @@ test("The decoder throws at nothing, and reads some of what is damaged", () => {
 
 describe("A node", () => {
   test("answers or closes each damaged frame of a client, and serves the others", async () => {
-    const report = await fuzzFrames({ address, path: "client", seed: 1, frames: 400, genesisId: "", honest });
+    const report = await fuzzFrames({ address, path: "client", seed: 1, frames: 400, clusterId: "", honest });
 
     expect(report.wrong).toEqual([]);
     expect(report.requests).toBeGreaterThan(50);

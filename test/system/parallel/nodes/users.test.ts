@@ -408,8 +408,8 @@ describe("Users of collections", () => {
   test("are checked by the node, whatever their client checks", () => {
     const members = packRecords("set", [[Buffer.from("a"), NO_PAYLOAD]]);
     const changes: readonly Change[] = [
-      { type: "edit", operation: "put", members, by: 0, ttlMs: 0, terms: undefined },
-      { type: "edit", operation: "remove", members, by: 0, ttlMs: 0, terms: undefined },
+      { type: "edit", operation: "put", members, by: 0, ttlMs: 0, metadata: undefined },
+      { type: "edit", operation: "remove", members, by: 0, ttlMs: 0, metadata: undefined },
       { type: "reserve", holdMs: 200 },
     ];
 

@@ -369,7 +369,7 @@ export function usualAnswer(request: Request): ClientReply {
     case "claim":
       return { ...NOTHING_THERE, kind: "claimed", id, key: request.key, status: "yours", version: 1 };
     case "replicate":
-      return { kind: "replicated", id, status: "stored", counts: true, heldVersion: request.entry.version };
+      return { kind: "replicated", id, status: "stored", isInSync: true, heldVersion: request.entry.version };
     case "clear":
     case "release":
     case "confirm":

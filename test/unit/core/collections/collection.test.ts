@@ -41,7 +41,7 @@ function editOf(
     kind,
     names.map((name) => recordOf(kind, name, by)),
   );
-  return { type: "edit", operation, members, by, ttlMs: 0, terms: undefined };
+  return { type: "edit", operation, members, by, ttlMs: 0, metadata: undefined };
 }
 
 function apply(changes: readonly Change[], held?: Pick<Entry, "format" | "value">, valueBytesMax = 2 ** 23) {
@@ -234,8 +234,8 @@ describe("A batch of edits", () => {
   });
 
   test("applies the TTL and the metadata only when it creates the key", () => {
-    const terms = asPinned({ format: 1, value: NO_PAYLOAD }).value;
-    const created = apply([{ ...editOf("set", "put", ["a"]), ttlMs: 100, terms }]).content!;
+    const metadata = asPinned({ format: 1, value: NO_PAYLOAD }).value;
+    const created = apply([{ ...editOf("set", "put", ["a"]), ttlMs: 100, metadata }]).content!;
 
     const changed = apply([{ ...editOf("set", "put", ["b"]), ttlMs: 900 }], created).content!;
 

@@ -77,7 +77,7 @@ function adding(...ids: readonly number[]): CollectionEdit {
     "set",
     ids.map((id) => recordOf("set", id)),
   );
-  return { type: "edit", operation: "put", members, by: 0, ttlMs: 0, terms: undefined };
+  return { type: "edit", operation: "put", members, by: 0, ttlMs: 0, metadata: undefined };
 }
 
 test("RankList holds what an array holds while its blocks split and empty", () => {

@@ -13,7 +13,7 @@ function introductionOf(id: string, patch: Partial<NodeIdentity> = {}): NodeIden
     id: id as MemberId,
     generation: 1,
     address: `${id}:1`,
-    genesisId: "",
+    clusterId: "",
     founds: true,
     ...patch,
   };
@@ -37,7 +37,7 @@ describe("BootstrapElection", () => {
 
   test.each([
     ["somebody does not answer", [...sightsOf(B), { at: "c:1", met: [], isWhole: false }]],
-    ["somebody knows a cluster", sightsOf(B, introductionOf("c", { genesisId: "g" }))],
+    ["somebody knows a cluster", sightsOf(B, introductionOf("c", { clusterId: "g" }))],
     ["a lower name is there", sightsOf(B, introductionOf("Z"))],
   ])("waits while %s", (_, sights) => {
     const formation = formationOf("a");
@@ -57,7 +57,7 @@ describe("BootstrapElection", () => {
 
   test.each([
     ["a lower name", introductionOf("Z")],
-    ["a member of a cluster", introductionOf("z", { genesisId: "g" })],
+    ["a member of a cluster", introductionOf("z", { clusterId: "g" })],
   ])("repeats discovery after being contacted by %s", (_, caller) => {
     const formation = formationOf("a");
     formation.looked(sightsOf(B, C), 0);

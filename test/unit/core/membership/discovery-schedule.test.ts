@@ -11,7 +11,7 @@ function contactsOf(...seeds: string[]): DiscoverySchedule {
 }
 
 function introductionOf(name: string, patch: Partial<NodeIdentity> = {}): NodeIdentity {
-  return { id: id(name), generation: 1, address: `${name}:1`, genesisId: "", founds: true, ...patch };
+  return { id: id(name), generation: 1, address: `${name}:1`, clusterId: "", founds: true, ...patch };
 }
 
 const sightOf = (at: string, ...names: string[]): DiscoveryResult => {
@@ -88,8 +88,8 @@ describe("DiscoverySchedule", () => {
 
     expect(isDue(introductionOf("k"))).toBe(true);
     expect(isDue(introductionOf("k"))).toBe(false);
-    expect(isDue(introductionOf("k", { genesisId: "g" }))).toBe(true);
-    expect(isDue(introductionOf("k", { genesisId: "g", generation: 2 }))).toBe(true);
+    expect(isDue(introductionOf("k", { clusterId: "g" }))).toBe(true);
+    expect(isDue(introductionOf("k", { clusterId: "g", generation: 2 }))).toBe(true);
   });
 
   test("missing returns every DNS name, and an IP address only while its member is away", () => {

@@ -14,7 +14,7 @@ interface Process {
   readonly id: MemberId;
   readonly generation: number;
   readonly formation: BootstrapElection;
-  genesisId: string;
+  clusterId: string;
   /** Whether the process is in its cluster's ring. A cluster exists while at least one such process runs. */
   isMember: boolean;
 }
@@ -42,7 +42,7 @@ export class FormationModel {
 
   /** Whether all processes are in the same cluster. */
   get isOne(): boolean {
-    const clusters = new Set(this.#addresses.map((address) => this.#running.get(address)?.genesisId ?? ""));
+    const clusters = new Set(this.#addresses.map((address) => this.#running.get(address)?.clusterId ?? ""));
     return clusters.size === 1 && !clusters.has("");
   }
 
@@ -66,13 +66,13 @@ export class FormationModel {
   #step(): void {
     const index = this.#chance.below(this.#inFlight.length);
     this.#inFlight.splice(index, 1)[0]?.();
-    for (const process of this.#running.values()) if (this.#isOver(process)) process.genesisId = "";
+    for (const process of this.#running.values()) if (this.#isOver(process)) process.clusterId = "";
   }
 
   /** Whether the process was joining a cluster whose members have all crashed. */
-  #isOver({ genesisId, isMember }: Process): boolean {
-    const isOfIt = (other: Process) => other.isMember && other.genesisId === genesisId;
-    return genesisId !== "" && !isMember && ![...this.#running.values()].some(isOfIt);
+  #isOver({ clusterId, isMember }: Process): boolean {
+    const isOfIt = (other: Process) => other.isMember && other.clusterId === clusterId;
+    return clusterId !== "" && !isMember && ![...this.#running.values()].some(isOfIt);
   }
 
   #start(address: string): void {
@@ -80,7 +80,7 @@ export class FormationModel {
     const id = `${this.#chance.pick(["a", "b", "c", "d"])}${address}` as MemberId;
     const formation = this.#create(id, this.#addresses);
     const generation = ++this.#generation;
-    const process = { address, id, generation, formation, genesisId: "", isMember: false };
+    const process = { address, id, generation, formation, clusterId: "", isMember: false };
     this.#running.set(address, process);
     this.#look(process);
   }
@@ -115,7 +115,7 @@ export class FormationModel {
       const [by, met] = [introductionOf(caller), introductionOf(callee)];
       this.#later(() => {
         if (!this.#isUp(callee)) return answer(undefined);
-        if (callee.genesisId === "") callee.formation.called(by);
+        if (callee.clusterId === "") callee.formation.called(by);
         answer(met);
       });
     });
@@ -123,31 +123,31 @@ export class FormationModel {
 
   #looked(process: Process, sights: readonly DiscoveryResult[]): void {
     this.#later(() => this.#look(process));
-    if (process.genesisId !== "") return;
-    const member = sights.flatMap(({ met }) => met).find(({ genesisId }) => genesisId !== "");
+    if (process.clusterId !== "") return;
+    const member = sights.flatMap(({ met }) => met).find(({ clusterId }) => clusterId !== "");
     if (member !== undefined) this.#later(() => this.#join(process, member));
     if (process.formation.looked(sights, 0) === "found") this.#found(process);
   }
 
-  #join(process: Process, { address, generation, genesisId }: NodeIdentity): void {
+  #join(process: Process, { address, generation, clusterId }: NodeIdentity): void {
     const member = this.#running.get(address);
-    if (process.genesisId !== "" || member?.generation !== generation || member.genesisId !== genesisId)
+    if (process.clusterId !== "" || member?.generation !== generation || member.clusterId !== clusterId)
       return;
-    process.genesisId = genesisId;
+    process.clusterId = clusterId;
     this.#later(() => {
-      process.isMember = process.genesisId === genesisId;
+      process.isMember = process.clusterId === clusterId;
     });
   }
 
   #found(process: Process): void {
-    const other = [...this.#running.values()].find(({ genesisId }) => genesisId !== "");
-    if (other !== undefined) this.violation = `${process.id} founds beside ${other.id} of ${other.genesisId}`;
-    process.genesisId = `g${process.generation}`;
+    const other = [...this.#running.values()].find(({ clusterId }) => clusterId !== "");
+    if (other !== undefined) this.violation = `${process.id} founds beside ${other.id} of ${other.clusterId}`;
+    process.clusterId = `g${process.generation}`;
     process.isMember = true;
-    this.founded.push(process.genesisId);
+    this.founded.push(process.clusterId);
   }
 }
 
-function introductionOf({ id, generation, address, genesisId }: Process): NodeIdentity {
-  return { id, generation, address, genesisId, founds: true };
+function introductionOf({ id, generation, address, clusterId }: Process): NodeIdentity {
+  return { id, generation, address, clusterId, founds: true };
 }

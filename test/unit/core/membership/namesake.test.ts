@@ -9,11 +9,11 @@ function namesakeIs(answer: "refused" | "silent"): DiscoveryResult {
   return { at: NAMESAKE.address, met: [], isWhole: false, listed: [{ address: NAMESAKE.address, answer }] };
 }
 
-function node(id: string, genesisId = ""): DiscoveryResult {
+function node(id: string, clusterId = ""): DiscoveryResult {
   const address = `${id}:7400`;
   return {
     at: address,
-    met: [{ id: id as MemberId, address, generation: 3, genesisId, founds: true }],
+    met: [{ id: id as MemberId, address, generation: 3, clusterId, founds: true }],
     isWhole: true,
   };
 }

@@ -75,8 +75,9 @@ describe("updateOf", () => {
   test("returns an update from which withUpdate reproduces any new member list", () => {
     fc.assert(
       fc.property(members, members, (before, after) => {
-        const news = updateOf(topologyOf(before, "1"), topologyOf(after, "2"));
-        const result = news?.kind === "topologyUpdate" ? withUpdate(before, news) : (news?.members ?? before);
+        const update = updateOf(topologyOf(before, "1"), topologyOf(after, "2"));
+        const result =
+          update?.kind === "topologyUpdate" ? withUpdate(before, update) : (update?.members ?? before);
 
         expect(byId(result)).toEqual(byId(after));
       }),
@@ -86,17 +87,17 @@ describe("updateOf", () => {
 
 describe("withUpdate", () => {
   test("returns the same array when the update is already applied", () => {
-    const news = updateOf(topologyOf(TEN.slice(1)), topologyOf(TEN, "next"));
-    if (news?.kind !== "topologyUpdate") throw new Error("expected news");
+    const update = updateOf(topologyOf(TEN.slice(1)), topologyOf(TEN, "next"));
+    if (update?.kind !== "topologyUpdate") throw new Error("expected update");
 
-    expect(withUpdate(TEN, news)).toBe(TEN);
+    expect(withUpdate(TEN, update)).toBe(TEN);
   });
 
   test("forgets the unhealthy members that another node reported", () => {
     const doubted = [member("n0", { liveness: "suspect" }), ...TEN.slice(1)];
-    const news = updateOf(topologyOf(TEN), topologyOf(TEN, "next"));
-    if (news?.kind !== "topologyUpdate") throw new Error("expected news");
+    const update = updateOf(topologyOf(TEN), topologyOf(TEN, "next"));
+    if (update?.kind !== "topologyUpdate") throw new Error("expected update");
 
-    expect(withUpdate(doubted, news)).toEqual(TEN);
+    expect(withUpdate(doubted, update)).toEqual(TEN);
   });
 });

@@ -151,7 +151,10 @@ describe("the retry of an overwritten set fails with applied: maybe", () => {
 
 describe("a write that only b stored, retried after c has taken the place of d", () => {
   const answer = (member: string, held: Entry, isNewcomer = false) =>
-    ({ member, reply: { kind: "readReply", status: "ok", counts: true, isNewcomer, entry: held } }) as Answer;
+    ({
+      member,
+      reply: { kind: "readReply", status: "ok", isInSync: true, isNewcomer, entry: held },
+    }) as Answer;
   const OLD = entry({ version: version(0) });
 
   test.each([
@@ -182,7 +185,7 @@ describe("a write that only b stored, retried after c has taken the place of d",
 
 test("A retry is undecided when two of five replicas stored it only after the ring had grown from three", () => {
   const answer = (member: string, known?: { version: number }) =>
-    ({ member, reply: { kind: "readReply", status: "ok", counts: true, entry: WINNER, known } }) as Answer;
+    ({ member, reply: { kind: "readReply", status: "ok", isInSync: true, entry: WINNER, known } }) as Answer;
   const answers = [answer("a", LOSER), answer("b", LOSER), answer("c")];
   const result = {
     status: "ok",

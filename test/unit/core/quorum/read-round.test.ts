@@ -379,7 +379,7 @@ describe("newestOf", () => {
       kind: "readReply",
       id: slot,
       status: "ok",
-      counts: true,
+      isInSync: true,
       isNewcomer: false,
       entry: undefined,
       clearedVersion: 0,

@@ -144,8 +144,8 @@ describe("QuorumRead", () => {
     const same = replica.replicate(replicate({ purpose: "repair", ringId: ring.id }), SELF, at(1_000));
     const elsewhere = replica.replicate(replicate({ purpose: "repair", ringId: other }), SELF, at(1_000));
 
-    expect(same).toMatchObject({ status: "stored", counts: true });
-    expect(elsewhere).toMatchObject({ status: "stored", counts: false });
+    expect(same).toMatchObject({ status: "stored", isInSync: true });
+    expect(elsewhere).toMatchObject({ status: "stored", isInSync: false });
   });
 
   test.each(["has no room for it", "evicted it and has a floor above it"])(

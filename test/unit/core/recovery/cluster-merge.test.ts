@@ -24,7 +24,7 @@ test("ClusterMerge lists the changed slots in ascending order after yielding to 
     failRequests: () => {},
     isTimeKnown: () => true,
   } as unknown as ClusterMergeParts);
-  const winner = { genesisId: "other", standing: { ageMs: 60_000, service: "serving", isUnused: false } };
+  const winner = { clusterId: "other", standing: { ageMs: 60_000, service: "serving", isUnused: false } };
   const [low, high] = ["x", "y"].sort((a, b) => slotOfKey(a) - slotOfKey(b)) as [string, string];
 
   for (const key of [high, low]) {
@@ -74,7 +74,7 @@ test.each([
   // Long before the split, so that only the entry's version marks its slot.
   if (hasCoordinated) slots.noteCoordinated(slotOfKey("y"), -60_000);
 
-  const winner = { genesisId: WINNER_ID, standing: { ageMs: 60_000, service: "serving", isUnused: false } };
+  const winner = { clusterId: WINNER_ID, standing: { ageMs: 60_000, service: "serving", isUnused: false } };
   merge.rivalMet(winner as NodeIdentity, at(1_000));
 
   expect(merge.isForgetPending).toBe(row.isReported);

@@ -5,8 +5,8 @@ import { canMerge, mustYield } from "../../../../src/core/recovery/merge-rules.t
 import type { ClusterStanding } from "../../../../src/core/state-machine.ts";
 
 const [ONE, OTHER] = ["aaaaaaaa11111111", "bbbbbbbb22222222"];
-const cluster = (genesisId: string, standing: Partial<ClusterStanding>) => ({
-  genesisId,
+const cluster = (clusterId: string, standing: Partial<ClusterStanding>) => ({
+  clusterId,
   standing: { ageMs: 60_000, service: "serving", isUnused: false, ...standing } as const,
 });
 
@@ -50,11 +50,11 @@ test.each([
 ] as const)(
   "mustYield is %s against a cluster that a 0.3.0 node recovered, if the own is %s",
   (yields, service) => {
-    expect(mustYield(cluster(ONE, { service }), { genesisId: successorId(OTHER, ONE, 1) })).toBe(yields);
+    expect(mustYield(cluster(ONE, { service }), { clusterId: successorId(OTHER, ONE, 1) })).toBe(yields);
   },
 );
 
 test("canMerge is true for unrelated clusters only if both state their standing", () => {
   expect(canMerge(cluster(ONE, {}), cluster(OTHER, {}))).toBe(true);
-  expect(canMerge(cluster(ONE, {}), { genesisId: OTHER })).toBe(false);
+  expect(canMerge(cluster(ONE, {}), { clusterId: OTHER })).toBe(false);
 });

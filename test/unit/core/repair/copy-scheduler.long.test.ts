@@ -506,7 +506,7 @@ describe("CopyScheduler", () => {
     copyScheduler.preCopy(target, now());
 
     const pulls = sent(outbox.take()).flatMap(([, message]) => (message.kind === "pull" ? [message] : []));
-    expect(pulls.filter(({ isRehearsal }) => isRehearsal)).toEqual([]);
+    expect(pulls.filter(({ isPreCopy }) => isPreCopy)).toEqual([]);
     expect(copyScheduler.preCopyProgress?.slotsTotal).toBe(0);
   });
 });

@@ -53,7 +53,7 @@ describe("HintedHandoff", () => {
 
     hints.replicated(
       TARGET,
-      { kind: "replicated", id, status: "fenced", counts: true, heldVersion: 0 },
+      { kind: "replicated", id, status: "fenced", isInSync: true, heldVersion: 0 },
       at(21),
     );
 
@@ -120,7 +120,7 @@ describe("HintedHandoff", () => {
 
     hints.replicated(
       TARGET,
-      { kind: "replicated", id, status: "stored", counts: true, heldVersion: 0 },
+      { kind: "replicated", id, status: "stored", isInSync: true, heldVersion: 0 },
       at(21),
     );
 
@@ -138,7 +138,7 @@ describe("HintedHandoff", () => {
     store.merge(slotOfKey("k"), entry({ version: version(3) }), at(20).wallMs);
     hints.add(TARGET, { key: "k", slot: slotOfKey("k"), version: version(3) }, at(20));
 
-    const stored = { kind: "replicated", id, status: "stored", counts: true, heldVersion: 0 } as const;
+    const stored = { kind: "replicated", id, status: "stored", isInSync: true, heldVersion: 0 } as const;
     hints.replicated(TARGET, stored, at(21));
 
     expect(sent(outbox.take())).toMatchObject([[TARGET, { entry: { version: version(3) } }]]);
@@ -157,7 +157,7 @@ describe("HintedHandoff", () => {
 
     hints.replicated(
       TARGET,
-      { kind: "replicated", id, status: "stored", counts: true, heldVersion: 0 },
+      { kind: "replicated", id, status: "stored", isInSync: true, heldVersion: 0 },
       at(22),
     );
 
@@ -319,7 +319,7 @@ describe("HintedHandoff", () => {
       kind: "clearReplicaReply",
       id,
       status: "ok",
-      counts: [true],
+      isInSync: [true],
       newest: 0,
       known: 0,
     } as const;

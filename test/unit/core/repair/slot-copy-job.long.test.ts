@@ -624,7 +624,7 @@ test.each([
       kind: "pull",
       id: 1,
       ringId: source.ring.id,
-      isRehearsal: true,
+      isPreCopy: true,
       slots,
       digests: [],
       after: "",

@@ -138,9 +138,9 @@ describe("decide", () => {
   });
 
   test("put with a version condition keeps the entry's tags and stale period", () => {
-    const terms = { staleMs: 100, loadMs: 3, tags: [{ hash: 1, text: BYTES }] };
+    const metadata = { staleMs: 100, loadMs: 3, tags: [{ hash: 1, text: BYTES }] };
     const current = {
-      value: withMetadata(BYTES, 2, terms),
+      value: withMetadata(BYTES, 2, metadata),
       format: 0,
       expiresAt: NOW + 150,
       version: 7,
@@ -154,7 +154,7 @@ describe("decide", () => {
     } as const;
 
     expect(decide({ ...put, condition: "version" }, current, NOW)).toMatchObject({
-      ...{ format: 0, value: withMetadata(put.value, 1, terms), expiresAt: NOW + 107 },
+      ...{ format: 0, value: withMetadata(put.value, 1, metadata), expiresAt: NOW + 107 },
     });
     expect(decide({ ...put, condition: "present" }, current, NOW)).toMatchObject({ value: put.value });
   });

@@ -23,7 +23,7 @@ describe("Replica.replicate", () => {
 
     const reply = replica.replicate(replicate(), FROM, at(0));
 
-    expect(reply).toMatchObject({ status: "stored", counts: true });
+    expect(reply).toMatchObject({ status: "stored", isInSync: true });
     expect(store.peek(SLOT, "k")?.version).toBe(version(0));
   });
 
@@ -83,7 +83,7 @@ describe("Replica.replicate", () => {
 
     expect(reply).toMatchObject({ status: "newer", heldVersion: acknowledged.version });
     expect(replica.read({ ...asked, opClient: 7, opSeq: 1 })).toMatchObject({
-      counts: false,
+      isInSync: false,
       known: { version: first.version },
     });
     expect(operations.find(7, 1).wasInSync).toBe(false);
@@ -284,7 +284,7 @@ describe("Replica.replicate", () => {
     slots.reset();
     slots.adopt(ring, "a" as MemberId, false);
 
-    expect(replica.replicate(replicate(), FROM, at(0))).toMatchObject({ status: "stored", counts: false });
+    expect(replica.replicate(replicate(), FROM, at(0))).toMatchObject({ status: "stored", isInSync: false });
   });
 });
 
@@ -307,7 +307,10 @@ describe("Replica.read", () => {
       begunAt: 0,
     } as const;
 
-    expect(replica.read(asked)).toMatchObject({ known: { version: version(1), outcome: 42 }, counts: true });
+    expect(replica.read(asked)).toMatchObject({
+      known: { version: version(1), outcome: 42 },
+      isInSync: true,
+    });
   });
 
   test("recognises an operation that arrived in a slot copy and was then overwritten", () => {
@@ -325,9 +328,9 @@ describe("Replica.read", () => {
     // The replica cannot tell whether this operation was part of a copied batch.
     expect(replica.read({ ...read, opClient: 7, opSeq: 2 })).toMatchObject({
       known: undefined,
-      counts: false,
+      isInSync: false,
     });
-    expect(replica.read({ ...read, opClient: 7, opSeq: 2, begunAt: 11 }).counts).toBe(true);
+    expect(replica.read({ ...read, opClient: 7, opSeq: 2, begunAt: 11 }).isInSync).toBe(true);
   });
 
   test("does not deny an operation that began before the slot was in sync (4)", () => {
@@ -347,8 +350,8 @@ describe("Replica.read", () => {
         begunAt,
       });
 
-    expect(ask(999)).toMatchObject({ status: "ok", counts: false });
-    expect(ask(1_000)).toMatchObject({ status: "ok", counts: true });
+    expect(ask(999)).toMatchObject({ status: "ok", isInSync: false });
+    expect(ask(1_000)).toMatchObject({ status: "ok", isInSync: true });
   });
 
   test("replies notReplica and sets no fence for a slot that it does not store", () => {
@@ -359,7 +362,7 @@ describe("Replica.read", () => {
 
     const reply = replica.read({ kind: "read", id: 1, ringId: ring.id, key, ...operation });
 
-    expect(reply).toMatchObject({ status: "notReplica", counts: false });
+    expect(reply).toMatchObject({ status: "notReplica", isInSync: false });
     expect(operations.find(7, 1).fence).toBe(0);
   });
 
@@ -401,7 +404,7 @@ describe("Replica.clear", () => {
       at(10),
     );
 
-    expect(reply).toMatchObject({ status: "ok", counts: [true] });
+    expect(reply).toMatchObject({ status: "ok", isInSync: [true] });
     expect(store.peek(SLOT, "k")).toBeUndefined();
     expect(replica.replicate(replicate({ entry: entry({ version: version(1) }) }), FROM, at(10)).status).toBe(
       "newer",
@@ -448,7 +451,7 @@ describe("Replica.clear", () => {
             ...{ opClient: 4, opSeq: 2, attempt, begunAt },
           },
           at(2_000),
-        ).counts;
+        ).isInSync;
 
       store.clear(SLOT, version(400));
       expect(ask(2, 999)).toEqual([true]);

@@ -22,7 +22,7 @@ import {
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
 const format = fc.constantFrom<ValueFormat>(0, 1, 2, 3);
-const terms: fc.Arbitrary<Metadata> = fc.record({
+const metadata: fc.Arbitrary<Metadata> = fc.record({
   staleMs: fc.oneof(fc.constant(0), fc.nat({ max: 2 ** 48 - 1 })),
   loadMs: fc.nat({ max: 2 ** 32 - 1 }),
   since: fc.maxSafeNat(),
@@ -34,7 +34,7 @@ const terms: fc.Arbitrary<Metadata> = fc.record({
 describe("Entry metadata", () => {
   test("withMetadata round-trips both the metadata and the value", () => {
     fc.assert(
-      fc.property(bytes(300), format, terms, (value, inner, given) => {
+      fc.property(bytes(300), format, metadata, (value, inner, given) => {
         const wrapped = withMetadata(value, inner, given);
 
         expect(hasMetadata(0, wrapped)).toBe(true);

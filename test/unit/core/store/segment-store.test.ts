@@ -306,8 +306,8 @@ describe("SegmentStore", () => {
     ],
     ["its slot is cleared", (store: SegmentStore) => store.clear(SLOT, 6)],
   ])("hides a loaded value when %s after its load began, whether it is stored before or after", (_, end) => {
-    const terms = { staleMs: 0, loadMs: 1, since: 5, tags: [{ hash: 1, text: new Uint8Array(1) }] };
-    const loaded = value("k", 9, { format: 0, value: withMetadata(new Uint8Array(1), 2, terms) });
+    const metadata = { staleMs: 0, loadMs: 1, since: 5, tags: [{ hash: 1, text: new Uint8Array(1) }] };
+    const loaded = value("k", 9, { format: 0, value: withMetadata(new Uint8Array(1), 2, metadata) });
     const [before, after, later] = [tiny(40_000), tiny(40_000), tiny(40_000)];
 
     before.merge(SLOT, loaded, T0);
@@ -315,7 +315,11 @@ describe("SegmentStore", () => {
     end(after);
     after.merge(SLOT, loaded, T0);
     end(later);
-    later.merge(SLOT, { ...loaded, value: withMetadata(new Uint8Array(1), 2, { ...terms, since: 7 }) }, T0);
+    later.merge(
+      SLOT,
+      { ...loaded, value: withMetadata(new Uint8Array(1), 2, { ...metadata, since: 7 }) },
+      T0,
+    );
 
     expect([before, after, later].map((store) => store.get(SLOT, "k", T0) !== undefined)).toEqual([
       false,

@@ -45,7 +45,7 @@ describe("FastPathHandler.take", () => {
     const trio = new Trio(hashes);
     const request = directWrite(trio);
 
-    expect(take(trio, request)).toMatchObject({ kind: "replicated", status: "stored", counts: true });
+    expect(take(trio, request)).toMatchObject({ kind: "replicated", status: "stored", isInSync: true });
     expect(trio.entryIn("a", request.entry.key)).toEqual(request.entry);
   });
 

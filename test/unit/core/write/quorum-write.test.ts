@@ -395,12 +395,12 @@ describe("A write without Paxos", () => {
       trio.run(100);
 
       expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: told.length > 0 });
-      const rehearsed = trio.sent.flatMap(({ message }) =>
-        message.kind === "replicate" && message.purpose === "rehearsal"
+      const preCopied = trio.sent.flatMap(({ message }) =>
+        message.kind === "replicate" && message.purpose === "preCopy"
           ? [new TextDecoder().decode(message.entry.value)]
           : [],
       );
-      expect(rehearsed).toEqual(told);
+      expect(preCopied).toEqual(told);
     });
 
     test("fails with applied: maybe while a slow replica may still store it", () => {

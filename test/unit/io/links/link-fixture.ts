@@ -20,7 +20,7 @@ import { DialerHandshake } from "../../../../src/io/links/link-handshake.ts";
 export const NODE: LocalIdentity = {
   role: "node",
   clusterName: "test",
-  genesisId: "genesis-1",
+  clusterId: "genesis-1",
   id: "n1",
   generation: 10,
   address: "127.0.0.1:7401",

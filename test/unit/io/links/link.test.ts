@@ -144,9 +144,9 @@ describe("dialLink and LinkAcceptor", () => {
   test("send the cluster ID to a node that has none", async () => {
     const acceptor = await startAcceptor();
 
-    const near = await dial(acceptor.address, { path: "gossip", identity: { ...OTHER_NODE, genesisId: "" } });
+    const near = await dial(acceptor.address, { path: "gossip", identity: { ...OTHER_NODE, clusterId: "" } });
 
-    expect(near.link!.remote.genesisId).toBe("genesis-1");
+    expect(near.link!.remote.clusterId).toBe("genesis-1");
   });
 
   test("connect when both sides have the same secret", async () => {
@@ -175,7 +175,7 @@ describe("dialLink rejects", () => {
       { clusterName: "other" },
       /Cluster names differ: "test" at .*n1.*"other" at client 77/,
     ],
-    ["another cluster ID", { genesisId: "genesis-2" }, /cluster ID genesis-1 at .*genesis-2 at/],
+    ["another cluster ID", { clusterId: "genesis-2" }, /cluster ID genesis-1 at .*genesis-2 at/],
     ["a client without an id", { clientId: 0 }, /without a client id/],
   ])("%s with ERR_PROTOCOL, and the acceptor says why too", async (_name, patch, reason) => {
     const acceptor = await startAcceptor();

@@ -111,11 +111,11 @@ describe("ClientLinks", () => {
       valueBytesMax: 1,
       members: [],
     } as const;
-    const news = { kind: "topologyUpdate", ringId, members: [], gone: [], suspect: [], dead: [] } as const;
+    const update = { kind: "topologyUpdate", ringId, members: [], gone: [], suspect: [], dead: [] } as const;
 
-    clients.publish({ kind: "publish", topology, news });
+    clients.publish({ kind: "publish", topology, update });
 
-    expect(links.map(({ sent }) => sent)).toEqual([[news], [topology]]);
+    expect(links.map(({ sent }) => sent)).toEqual([[update], [topology]]);
   });
 
   test("returns the buffers of large values for reuse once they are written", () => {
@@ -200,7 +200,7 @@ describe("ClientLinks", () => {
     const link = open();
     link.receive(replicate(1, link.remote.clientId), replicate(2, link.remote.clientId + 1));
 
-    const stored = { kind: "replicated", id: 1, status: "stored", counts: true, heldVersion: 2 } as const;
+    const stored = { kind: "replicated", id: 1, status: "stored", isInSync: true, heldVersion: 2 } as const;
     clients.reply(1, stored, 0, true);
     expect(page()).toContain('ringhold_requests_total{kind="write",outcome="ok"} 0\n');
     link.receive(replicate(3, link.remote.clientId));

@@ -158,7 +158,7 @@ describe("ConnectionGate", () => {
 
     await once(await dial(), "close");
 
-    expect(refused).toEqual(["strangers"]);
+    expect(refused).toEqual(["unauthenticated"]);
   });
 
   test("refuses new connections from an address during its back-off after failed authentications", async () => {

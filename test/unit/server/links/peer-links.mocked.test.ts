@@ -33,8 +33,8 @@ interface Dial {
   refuse(error: Error): Promise<void>;
 }
 
-function setUp(genesisId = "g1", notice?: Gossip) {
-  const self = { id: "n1" as MemberId, generation: 5, genesisId };
+function setUp(clusterId = "g1", notice?: Gossip) {
+  const self = { id: "n1" as MemberId, generation: 5, clusterId };
   const inputs: Input[] = [];
   const events: NodeEvent[] = [];
   const dials: Dial[] = [];
@@ -57,7 +57,7 @@ function setUp(genesisId = "g1", notice?: Gossip) {
       }),
     feed: (input) => {
       inputs.push(input);
-      if (input.kind === "genesis") self.genesisId = input.genesisId;
+      if (input.kind === "clusterId") self.clusterId = input.clusterId;
     },
     onEvent: (event) => events.push(event),
     nowMs: () => performance.now(),
@@ -268,16 +268,16 @@ describe("PeerLinks", () => {
     const { dials, inputs, links } = setUp("");
 
     const met = links.dialSeed("s:1", "10.0.0.1");
-    await dials[0]!.answer(new FakeLink("gossip", { genesisId: "g7" }));
+    await dials[0]!.answer(new FakeLink("gossip", { clusterId: "g7" }));
 
     expect(dials).toMatchObject([{ address: "s:1", path: "gossip", ip: "10.0.0.1" }]);
-    expect(await met).toMatchObject({ id: "n2", genesisId: "g7", founds: true });
+    expect(await met).toMatchObject({ id: "n2", clusterId: "g7", founds: true });
     expect(inputs).toEqual([up("n2", "gossip")]);
   });
 
   test("adopts the cluster ID with a seed's first member table, and ignores earlier gossip", async () => {
     const { dials, inputs, links } = setUp("");
-    const link = new FakeLink("gossip", { genesisId: "g7" });
+    const link = new FakeLink("gossip", { clusterId: "g7" });
     void links.dialSeed("s:1", "10.0.0.1");
     await dials[0]!.answer(link);
 
@@ -286,17 +286,17 @@ describe("PeerLinks", () => {
     link.receive(tableOf("n2", "n3"));
 
     expect(inputs.slice(1)).toEqual([
-      { kind: "genesis", genesisId: "g7" },
+      { kind: "clusterId", clusterId: "g7" },
       expect.objectContaining({ kind: "gossip", from: "n2", message: tableOf("n2", "n3") }),
     ]);
   });
 
   test("closes a seed's link when this node has joined another cluster meanwhile", async () => {
     const { dials, inputs, links, self } = setUp("");
-    const link = new FakeLink("gossip", { genesisId: "g7" });
+    const link = new FakeLink("gossip", { clusterId: "g7" });
     void links.dialSeed("s:1", "10.0.0.1");
     await dials[0]!.answer(link);
-    self.genesisId = "g8";
+    self.clusterId = "g8";
 
     link.receive(tableOf("n2"));
 
@@ -307,18 +307,18 @@ describe("PeerLinks", () => {
   test("does not adopt the cluster ID of the first node that dials in", () => {
     const { accept, inputs } = setUp("");
 
-    const link = accept(new FakeLink("gossip", { genesisId: "g7" }));
+    const link = accept(new FakeLink("gossip", { clusterId: "g7" }));
     link.receive(GOSSIP);
 
     expect(link.isOpen).toBe(false);
-    const by = expect.objectContaining({ id: "n2", genesisId: "g7" });
+    const by = expect.objectContaining({ id: "n2", clusterId: "g7" });
     expect(inputs).toEqual([{ kind: "called", by }]);
   });
 
   test("accepts a node that has no cluster ID yet", () => {
     const { accept } = setUp();
 
-    const link = accept(new FakeLink("gossip", { genesisId: "" }));
+    const link = accept(new FakeLink("gossip", { clusterId: "" }));
 
     expect(link.isOpen).toBe(true);
   });
@@ -326,7 +326,7 @@ describe("PeerLinks", () => {
   test.each([
     ["itself", { id: "n1", generation: 5 }, "ERR_PROTOCOL", "s:1 is this node itself"],
     ["its own name", { id: "n1", generation: 6 }, "ERR_PROTOCOL", "names must differ"],
-    ["another cluster", { genesisId: "g2" }, "ERR_PROTOCOL", "belongs to another cluster"],
+    ["another cluster", { clusterId: "g2" }, "ERR_PROTOCOL", "belongs to another cluster"],
     ["something nameless", { id: "" }, "ERR_PROTOCOL", "is not a node"],
   ])("dialSeed rejects %s with the reason", async (_what, remote, code, text) => {
     const { dials, links, inputs } = setUp();
@@ -345,12 +345,12 @@ describe("PeerLinks", () => {
 
   test("dialSeed returns the identity of a node without a cluster, and closes the link", async () => {
     const { dials, links, inputs } = setUp("");
-    const link = new FakeLink("gossip", { genesisId: "", capabilities: [] });
+    const link = new FakeLink("gossip", { clusterId: "", capabilities: [] });
 
     const met = links.dialSeed("s:1", "10.0.0.1");
     await dials[0]!.answer(link);
 
-    expect(await met).toMatchObject({ id: "n2", genesisId: "", founds: false });
+    expect(await met).toMatchObject({ id: "n2", clusterId: "", founds: false });
     expect(link.isOpen).toBe(false);
     expect(inputs).toEqual([]);
   });
@@ -379,13 +379,13 @@ describe("PeerLinks", () => {
 
   test("passes a frame's messages on as one batch, except those for the Redis server", () => {
     const { accept, inputs } = setUp();
-    const door = { kind: "redisAddress", address: "d:1" } as const;
+    const redisAddress = { kind: "redisAddress", address: "d:1" } as const;
 
-    accept(new FakeLink("peer", { id: "n3" })).receive(PING, PING, door, PING);
+    accept(new FakeLink("peer", { id: "n3" })).receive(PING, PING, redisAddress, PING);
 
     expect(inputs.slice(1)).toEqual([
       { kind: "peerBatch", from: "n3", messages: [PING, PING] },
-      { kind: "peer", from: "n3", message: door },
+      { kind: "peer", from: "n3", message: redisAddress },
       { kind: "peer", from: "n3", message: PING },
     ]);
   });

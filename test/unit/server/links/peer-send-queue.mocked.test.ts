@@ -80,8 +80,8 @@ describe("PeerSendQueue", () => {
     const { channel } = setUp();
     const [earlier, present] = [new FakeLink("peer", { capabilities: [] }), new FakeLink("peer")];
     const message = replicate(0);
-    const terms = { staleMs: 0, loadMs: 0, tags: [] };
-    const entry = { ...message.entry, value: withMetadata(new Uint8Array([7]), 2, terms) };
+    const metadata = { staleMs: 0, loadMs: 0, tags: [] };
+    const entry = { ...message.entry, value: withMetadata(new Uint8Array([7]), 2, metadata) };
 
     channel.add(earlier);
     channel.send({ ...message, entry }, "a:1");

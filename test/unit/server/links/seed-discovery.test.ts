@@ -5,8 +5,8 @@ import type { MemberId } from "../../../../src/base/ids.ts";
 import type { DiscoveryResult, Input, NodeIdentity } from "../../../../src/core/state-machine.ts";
 import { SeedDiscovery, type SeedDiscoveryPorts } from "../../../../src/server/links/seed-discovery.ts";
 
-function introductionOf(id: string, genesisId = ""): NodeIdentity {
-  return { id: id as MemberId, generation: 1, address: `${id}:1`, genesisId, founds: true };
+function introductionOf(id: string, clusterId = ""): NodeIdentity {
+  return { id: id as MemberId, generation: 1, address: `${id}:1`, clusterId, founds: true };
 }
 
 /** The node at each `ip:port`, where `undefined` means this node. Unlisted addresses refuse connections. */

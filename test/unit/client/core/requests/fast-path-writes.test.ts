@@ -22,7 +22,7 @@ function writesIn(harness: Harness): readonly WriteRequest[] {
 }
 
 const refuse = (status: "newer" | "ring" | "late") => (request: { readonly id: number }) =>
-  ({ kind: "replicated", id: request.id, status, counts: true, heldVersion: 0 }) as const;
+  ({ kind: "replicated", id: request.id, status, isInSync: true, heldVersion: 0 }) as const;
 const late = refuse("late");
 
 /** Returns a key whose first replica is the given node. */
@@ -388,7 +388,7 @@ describe("ClientCore with sets of its own", () => {
     first.answer = ({ id }) =>
       firstMs === undefined
         ? undefined
-        : { kind: "replicated", id, status: "stored", counts: false, heldVersion: 0 };
+        : { kind: "replicated", id, status: "stored", isInSync: false, heldVersion: 0 };
     third.answer = () => thirdMs;
 
     const callId = harness.set("k");

@@ -39,7 +39,7 @@ function answer(member: string, over: Partial<ReadReplicaReply> = {}): Answer {
     kind: "readReply",
     id: 1,
     status: "ok",
-    counts: true,
+    isInSync: true,
     isNewcomer: false,
     entry: undefined,
     clearedVersion: 0,
@@ -144,7 +144,7 @@ describe("judgeEarlierAttempts", () => {
   );
 
   it("returns notApplied for a set that only a warming replica knows", () => {
-    const filled = answer("a", { entry: other(6), known, counts: false });
+    const filled = answer("a", { entry: other(6), known, isInSync: false });
     const answers = [filled, answer("b", { entry: other(6) }), answer("c", { entry: other(6) })];
 
     expect(judge(answers, { request: request({ change: set }) })).toEqual({
