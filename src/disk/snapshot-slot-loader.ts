@@ -75,10 +75,10 @@ export class SlotLoader {
   #merge({ slot, count, entries }: SlotPiece): number | undefined {
     const store = this.#store;
     const { writtenMs, loadedMs } = this.#times;
-    store.expect?.(slot, count);
+    store.expect(slot, count);
     try {
       for (const entry of entries) {
-        if (store.mergePacked?.(slot, entry, writtenMs) === true) continue;
+        if (store.mergePacked(slot, entry, writtenMs)) continue;
         const whole = asLoaded(unpack(entry), this.#times);
         const { status } = store.merge(slot, whole, writtenMs, RESTORED);
         if (status === "full" && store.isUnevictable(whole) && !isExpired(whole, loadedMs))

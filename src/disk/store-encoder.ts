@@ -93,22 +93,12 @@ export class StoreEncoder {
       this.#rest = [];
       return this.#writeRest(slot, this.#rest);
     }
-    const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);
+    const count = store.pack(slot, this.#taker);
     this.#usedHashes = store.usedHashes(slot);
     if (count === store.digest(slot).count) return true;
     // Remember the keys that did not fit. `heads` lists all keys in encoding order; the first `count` fitted.
     this.#rest = Array.from(store.heads(slot), ({ key }) => key).slice(count);
     return false;
-  }
-
-  #writeEntries(slot: Slot): number {
-    let count = 0;
-    for (const entry of this.#store.entries(slot)) {
-      if (this.#taker.isFull) break;
-      this.#write(entry);
-      count++;
-    }
-    return count;
   }
 
   #writeRest(slot: Slot, rest: string[]): boolean {

@@ -28,7 +28,7 @@ import {
   type ReplicationOptions,
   resolveNodeCoreOptions,
 } from "../core/options.ts";
-import type { SegmentStoreOptions } from "../core/store/segment-store.ts";
+import type { SegmentStoreOptions } from "../core/store/segment-store-options.ts";
 import { EVICTION_POLICIES, type EvictionPolicy } from "../core/store/store.ts";
 import { isPem } from "../io/security/pem.ts";
 import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";

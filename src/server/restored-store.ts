@@ -92,7 +92,7 @@ export class RestoredStore {
     this.warm = COLD;
     this.watchWith(NO_WATCH);
     store.listen({ purged: () => {}, used: () => {}, idle: () => {} });
-    store.observe?.(undefined);
+    store.observe(undefined);
     store.reserve(0);
     if (inherited === undefined) for (let slot = 0; slot < SLOT_COUNT; slot++) store.drop(slot as Slot);
     else
@@ -128,7 +128,7 @@ async function reopenTransactions(store: Store, head: SnapshotHead): Promise<str
       if (isPrepared(each)) preparedKeys.push(each.key);
       else if (isRecordKey(each.key) && asLoaded(each, times) !== each) records.push(asLoaded(each, times));
     };
-    store.pack?.(slot, { isFull: false, packed: () => {}, entry });
+    store.pack(slot, { isFull: false, packed: () => {}, entry });
     for (const record of records) {
       store.discard(slot, record.key);
       store.merge(slot, record, head.wallMs, { cold: true, belowFloor: true });

@@ -22,7 +22,7 @@ export class CopiedVersions {
 
   /** Lists the slot's recent versions. Call at the moment when it gets in sync. */
   add(slot: Slot, store: Store, now: Now): void {
-    if (store.versionsAbove === undefined || this.#versions.size >= KEYS_MAX) return;
+    if (this.#versions.size >= KEYS_MAX) return;
     const since = Math.max(1, stampOf(now.wallMs - COPIED_VERSIONS_MS));
     if (store.newest(slot) > since) {
       if (store.digest(slot).count > SCANNED_ENTRIES_MAX) return;

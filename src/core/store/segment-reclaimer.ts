@@ -16,6 +16,7 @@
 //
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
+import { assert } from "../../base/assert.ts";
 import { GhostQueue } from "./ghost-queue.ts";
 import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
@@ -74,6 +75,10 @@ export class SegmentReclaimer {
   #smallTurns = 0;
   /** For this many more segments, compaction takes smaller gaps, however little of the log is dead. */
   #extraCompactions = 0;
+  /** The segment from which tombstones are dropped, oldest first, when they take too much memory. */
+  #dropSegment = NONE;
+  #dropBirth = 0;
+  #dropOffset = 0;
 
   constructor(recordTable: RecordTable, handlers: ReclaimerHandlers) {
     this.#recordTable = recordTable;
@@ -110,6 +115,28 @@ export class SegmentReclaimer {
       freeMax = Math.max(freeMax, this.#pool.freeCount);
     }
     return true;
+  }
+
+  /** Drops the oldest tombstones until the rest fit in `bytesMax`. Amortised constant cost. */
+  dropTombstonesBeyond(bytesMax: number): void {
+    const { log } = this.#recordTable;
+    while (log.liveBytes(TOMBSTONES) > bytesMax) {
+      const segment = log.oldest(TOMBSTONES);
+      assert(segment !== NONE, "a segment of tombstones");
+      if (segment !== this.#dropSegment || log.birthOf(segment) !== this.#dropBirth) {
+        this.#dropSegment = segment;
+        this.#dropBirth = log.birthOf(segment);
+        this.#dropOffset = FIRST_OFFSET;
+      }
+      assert(this.#dropOffset < log.usedOf(segment), "a live tombstone in the segment");
+      const words = this.#pool.wordsOf(segment);
+      const at = log.wordAt(segment, this.#dropOffset);
+      this.#dropOffset += sizeAt(words, at);
+      if ((words[at]! & DEAD) !== 0) continue;
+      const ref = log.refOf(segment, at);
+      if (this.#recordTable.isOrphan(words, at)) log.kill(ref);
+      else this.#handlers.dropTombstone(ref);
+    }
   }
 
   #hasVictim(): boolean {

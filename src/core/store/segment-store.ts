@@ -4,9 +4,8 @@
 //
 // The parts: `segment-pool.ts` allocates memory, `segment-log.ts` appends records to queues of segments,
 // `slot-index.ts` has a hash table per slot, `slot-counters.ts` has counts, digests and version bounds per
-// slot, `record-table.ts` keeps these four consistent, `segment-reclaimer.ts` compacts and evicts, and
-// `expiry-sweeper.ts` expires. This file implements the Store interface on top of them, by the rules in
-// store.ts.
+// slot, `record-table.ts` keeps these four consistent, `segment-reclaimer.ts` compacts and evicts when
+// `store-memory.ts` says so, and `expiry-sweeper.ts` expires. This file applies the rules in store.ts.
 //
 // Invariants, besides those rules:
 // 1. Between calls, the segments in use plus the ghost table fit in the budget and its overdraft.
@@ -15,24 +14,18 @@
 //    exceptions are storing a large value, which must free as much as it takes, and clearing a slot up to a
 //    version older than some of its entries.
 
-import { assert } from "../../base/assert.ts";
-import { invalidOption } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
-import { emptyAtOf, headerOf } from "../collections/collection-format.ts";
+import { headerOf } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
-import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
+import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import {
   bareValue,
-  dataVersionOf,
-  freshUntil,
-  hasMetadata,
   isEvictionExempt,
   isLock,
-  isNegativeOrPlaceholder,
   mayBeEvictionExempt,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
@@ -47,15 +40,14 @@ import {
   tombstoneOf,
 } from "./entry.ts";
 import { ExpirySweeper } from "./expiry-sweeper.ts";
-import { FINGERPRINT_BYTES, Fingerprints } from "./fingerprints.ts";
-import { GhostQueue } from "./ghost-queue.ts";
-import { type InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
+import type { Fingerprints } from "./fingerprints.ts";
+import type { InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
 import { KeyBuffer } from "./key-buffer.ts";
-import { PackedEntry } from "./packed-entry.ts";
+import type { PackedEntry } from "./packed-entry.ts";
 import { entryOfPacked } from "./packed-records.ts";
+import { RecordCutoffs } from "./record-cutoffs.ts";
 import {
   countUseAt,
-  DEAD,
   dueAt,
   formatAt,
   hashAt,
@@ -63,7 +55,6 @@ import {
   REPORT_EPOCHS,
   reportedAt,
   setReportedAt,
-  sizeAt,
   slotAt,
   TOMBSTONE,
   USES_MAX,
@@ -72,10 +63,8 @@ import {
 } from "./record-layout.ts";
 import { RecordTable } from "./record-table.ts";
 import {
-  FIRST_OFFSET,
   LOCKS,
   MAIN,
-  NONE,
   PINNED,
   type Queue,
   type SegmentLog,
@@ -85,20 +74,20 @@ import {
 } from "./segment-log.ts";
 import { type AllocateMemory, SegmentPool } from "./segment-pool.ts";
 import { SegmentReclaimer } from "./segment-reclaimer.ts";
+import { resolveSegmentStoreOptions, type SegmentStoreOptions } from "./segment-store-options.ts";
+import { SlotListing } from "./slot-listing.ts";
 import {
   type DroppedTombstone,
   type EntryHead,
   type EntrySink,
   type EvictionPolicy,
   type HashedVersion,
-  headOf,
   type KeyObserver,
   type MergeOptions,
   type MergeResult,
   NO_WATCH,
   type Patch,
   type PurgeResult,
-  RESERVED_SHARE_MAX,
   type RemovalCause,
   type SlotPart,
   type Store,
@@ -107,49 +96,13 @@ import {
   type StoreWatch,
   type WalkPosition,
 } from "./store.ts";
+import { StoreMemory } from "./store-memory.ts";
 import { StoredCollections } from "./stored-collections.ts";
-import { INDEX_BYTES, type StoredKind, storedRoom, type UnevictableUsage } from "./unevictable-budget.ts";
+import type { StoredKind, UnevictableUsage } from "./unevictable-budget.ts";
 import { isValueHead } from "./value-head.ts";
 
-/** The largest store: record addresses have 32 bits and count in units of 8 bytes. */
-const BYTES_MAX = 2 ** 35;
-const SEGMENT_BYTES_MIN = 512;
-/** The largest segment size. Emptying such a segment of 100-byte entries takes half a millisecond. */
-const SEGMENT_BYTES_MAX = 256 * 1024;
-const SEGMENTS_WANTED = 256;
-
-/** The largest share of the memory budget that one entry may take. */
-const ENTRY_SHARE_MAX = 0.5;
-const TOMBSTONE_SHARE_MAX = 0.5;
-
-/** The most bytes that a record's header and padding add to its key and (unchunked) value. */
-const RECORD_EXTRA_BYTES = 64;
-
-/** Segments kept free before each write, for index growth and for records that compaction moves. */
-const FREE_MIN = 4;
-/** When less than this share of the segments is free, every write also compacts or evicts a little. */
-const FREE_SHARE = 1 / 64;
-/** When memory is short, a write compacts or evicts from `PACE_MIN` to `PACE_MAX` times its own size. */
-const PACE_MIN = 2;
-const PACE_MAX = 24;
-/**
- * The largest share of memory that is kept free for large values. Each sweep multiplies the amount kept free
- * by `LARGE_DECAY`, which halves that amount in about a minute without large values.
- */
-const LARGE_SHARE_MAX = 1 / 16;
-const LARGE_DECAY = 0.9995;
-/** Compacting or evicting this many bytes (about one record) costs one unit of a sweep's work budget. */
-const RECLAIM_PER_UNIT = 512;
 /** A hash slot with at most this many records is dropped at once. Larger ones are freed by a later scan. */
 const EAGER_DROP_MAX = 8;
-/** The share of the memory budget that may stay allocated while unused. Any more is released gradually. */
-const IDLE_SHARE = 1 / 16;
-/** After a failed memory allocation, try again after this many sweeps (one to a few seconds). */
-const SWEEPS_PER_REFUSAL = 50;
-/** An overdraft grows by this share of the memory at a time, because each step follows a futile search. */
-const OVERDRAFT_STEP_SHARE = 1 / 64;
-/** An overdraft is repaid while more than this share of the memory is free or evictable. */
-const REPAID_ABOVE_SHARE = 1 / 16;
 
 const STORED: MergeResult = Object.freeze({ status: "stored" });
 const FULL: MergeResult = Object.freeze({ status: "full" });
@@ -157,40 +110,7 @@ const ABSENT: PurgeResult = Object.freeze({ status: "absent" });
 const DONE: PurgeResult = Object.freeze({ status: "done" });
 const NO_LISTENER: StoreListener = Object.freeze({ purged: () => {}, used: () => {}, idle: () => {} });
 
-/** How many records are prefetched into the CPU cache at a time while iterating over a hash slot. */
-const LOOK_AHEAD = 32;
-
 const NO_SLOT = -1;
-
-export interface SegmentStoreOptions {
-  /**
-   * Memory for records, index and the hashes of evicted keys, in bytes: a safe integer from 1 to 32 GiB. One
-   * entry takes at most half of it. Per-slot state takes a fixed megabyte on top.
-   */
-  readonly bytesMax: number;
-  /**
-   * The share of `bytesMax` for tombstones, 0 to 0.5; beyond it the oldest are dropped early. A lower share
-   * leaves more room for values. But a delayed write is then refused more often, because without the
-   * tombstone the store cannot tell whether the key was deleted.
-   * @default 0.05
-   */
-  readonly tombstoneShare?: number;
-  /**
-   * How long a tombstone is kept, in ms (at least 1). The time starts when the delete arrives or the value
-   * expires. Must exceed the time that hints are kept. @default 15 minutes
-   */
-  readonly tombstoneTtlMs?: number;
-  /**
-   * Size of a memory segment in bytes: a power of two from 512 to 262,144. Larger segments waste less space,
-   * but each takes longer to compact. A key may take at most a third of a segment.
-   * @default 1/256 of `bytesMax`, but from 1 KiB to 256 KiB
-   */
-  readonly segmentBytes?: number;
-  /** @default "all" */
-  readonly eviction?: EvictionPolicy;
-  /** Whether to count the values that have a TTL, which takes a megabyte. @default false */
-  readonly countsExpiring?: boolean;
-}
 
 /** The S3-FIFO queue and the initial use count for a value that is being stored. */
 interface Place {
@@ -209,12 +129,8 @@ interface Arrival {
 
 /** The {@link Store} that nodes use: off-heap, log-structured, with S3-FIFO eviction. */
 export class SegmentStore implements Store {
-  readonly #options: Readonly<Required<SegmentStoreOptions>>;
+  readonly #options: Required<SegmentStoreOptions>;
   readonly #tombstoneBytesMax: number;
-  readonly #entryBytesMax: number;
-  /** The largest key plus value, in bytes, that {@link mergePacked} accepts. */
-  readonly #packedBytesMax: number;
-  readonly #freeWanted: number;
   readonly #watch: StoreWatch;
   readonly #hashes: Hashes;
   #listener = NO_LISTENER;
@@ -224,12 +140,14 @@ export class SegmentStore implements Store {
    * the listener is told of only one read of that entry per epoch.
    */
   #reportEpoch = 1;
-  readonly #pool: SegmentPool;
-  readonly #recordTable: RecordTable;
+  readonly #table: RecordTable;
   readonly #collections: StoredCollections;
   readonly #log: SegmentLog;
   readonly #reclaimer: SegmentReclaimer;
-  readonly invalidations = new InvalidationTable();
+  readonly #cutoffs: RecordCutoffs;
+  readonly #listing: SlotListing;
+  readonly #memory: StoreMemory;
+  readonly invalidations: InvalidationTable;
   /** The last wall time that a caller passed. */
   #wallMs = 0;
   readonly #sweeper: ExpirySweeper;
@@ -242,22 +160,9 @@ export class SegmentStore implements Store {
   #foundSlot = NO_SLOT;
   #foundKey = "";
   #found = 0;
-  readonly #packed = new PackedEntry();
-  /** Reused for each batch, because V8 lets tens of megabytes of dead buffers pile up. */
-  #fingerprintBytes = new Uint8Array(0);
   #evictionsTotal = 0;
   #persistentCollectionEvictionsTotal = 0;
   #expirationsTotal = 0;
-  /** Bytes of the memory budget that {@link reserve} set aside for the node's other data. */
-  #reservedBytes = 0;
-  /** How many segments to keep free for the next large value. Follows recent sizes, and decays slowly. */
-  #largeWanted = 0;
-  #sweeps = 0;
-
-  /** The segment from which tombstones are dropped, oldest first, when they take too much memory. */
-  #dropSegment = NONE;
-  #dropBirth = 0;
-  #dropOffset = 0;
 
   /**
    * @param watch Notified of every change in the slots that it watches
@@ -274,21 +179,20 @@ export class SegmentStore implements Store {
     this.#watch = watch;
     this.#hashes = hashes;
     this.#options = resolveSegmentStoreOptions(options);
-    const { bytesMax, segmentBytes, tombstoneShare } = this.#options;
+    const { bytesMax, segmentBytes, tombstoneShare, countsExpiring } = this.#options;
     const countMax = Math.max(1, Math.floor(bytesMax / segmentBytes));
     this.#tombstoneBytesMax = Math.floor(bytesMax * tombstoneShare);
-    this.#entryBytesMax = Math.min(bytesMax * ENTRY_SHARE_MAX, (countMax - 2 * FREE_MIN) * segmentBytes);
-    this.#packedBytesMax = Math.min(this.#entryBytesMax, segmentBytes / 2) - RECORD_EXTRA_BYTES;
-    this.#freeWanted = Math.max(FREE_MIN + 2, Math.floor(countMax * FREE_SHARE));
     this.#key = new KeyBuffer(hashes);
-    this.#pool = new SegmentPool(segmentBytes, countMax, allocate);
-    this.#recordTable = new RecordTable(this.#pool, this.#options.countsExpiring);
-    this.#collections = new StoredCollections(this.#recordTable, bytesMax);
-    this.#log = this.#recordTable.log;
-    this.#reclaimer = new SegmentReclaimer(this.#recordTable, {
+    this.#table = new RecordTable(new SegmentPool(segmentBytes, countMax, allocate), countsExpiring);
+    this.#collections = new StoredCollections(this.#table, bytesMax);
+    this.#log = this.#table.log;
+    this.#cutoffs = new RecordCutoffs(this.#table);
+    this.invalidations = this.#cutoffs.rules;
+    this.#listing = new SlotListing(this.#table, this.#collections, this.#cutoffs);
+    this.#reclaimer = new SegmentReclaimer(this.#table, {
       onEvicted: (ref) => {
         this.#evictionsTotal++;
-        if (this.#recordTable.dueOf(ref) === 0 && this.#isCollection(ref))
+        if (this.#table.dueOf(ref) === 0 && this.#isCollection(ref))
           this.#persistentCollectionEvictionsTotal++;
         this.#notifyGone(ref, "evict");
         this.#notePurged(this.#hashedVersionOf(ref));
@@ -301,17 +205,16 @@ export class SegmentStore implements Store {
       onMoving: (ref) => {
         // A running scan for invalidated values may miss a record that moves.
         if (!this.#sweeper.isScanning || this.invalidations.seq === 0) return;
-        const key = this.#recordTable.keyOf(ref);
-        if (this.#isRecordInvalidated(ref, key)) this.#holdRule(key, this.#recordTable.valuePrefixOf(ref));
-        else this.#holdRulesOfIntent(ref, key);
+        if (this.#cutoffs.maybeHoldRules(ref, this.#table.keyOf(ref))) this.#sweeper.invalidated();
       },
     });
-    this.#sweeper = new ExpirySweeper(this.#recordTable, this.invalidations, {
+    this.#memory = new StoreMemory(this.#table, this.#reclaimer, bytesMax);
+    this.#sweeper = new ExpirySweeper(this.#table, this.invalidations, {
       onDue: (ref) => this.#onDue(ref),
       checkInvalidated: (ref) => {
-        const key = this.#recordTable.keyOf(ref);
-        if (this.#isRecordInvalidated(ref, key)) this.#expire(ref, this.#wallMs);
-        else this.#holdRulesOfIntent(ref, key);
+        const key = this.#table.keyOf(ref);
+        if (this.#cutoffs.covers(ref, key)) this.#expire(ref, this.#wallMs);
+        else if (this.#cutoffs.maybeHoldRules(ref, key)) this.#sweeper.invalidated();
       },
     });
   }
@@ -337,7 +240,7 @@ export class SegmentStore implements Store {
 
   #isCollection(ref: number): boolean {
     const isPacked = formatAt(this.#log.wordsOf(ref), this.#log.wordOf(ref)) === VALUE_FORMAT.msgpack;
-    return isPacked && headerOf(this.#recordTable.valuePrefixOf(ref)) !== undefined;
+    return isPacked && headerOf(this.#table.valuePrefixOf(ref)) !== undefined;
   }
 
   peek(slot: Slot, key: string, select?: Uint8Array): Entry | undefined {
@@ -352,12 +255,11 @@ export class SegmentStore implements Store {
 
   head(slot: Slot, key: string): EntryHead | undefined {
     const ref = this.#find(slot, key);
-    return ref === 0 ? undefined : this.#recordTable.headOf(ref, key);
+    return ref === 0 ? undefined : this.#table.headOf(ref, key);
   }
 
   get(slot: Slot, key: string, wallMs: number, select?: Uint8Array): Entry | undefined {
     this.#wallMs = wallMs;
-    const recordTable = this.#recordTable;
     const ref = this.#find(slot, key);
     if (ref === 0) return undefined;
     const words = this.#log.wordsOf(ref);
@@ -367,18 +269,18 @@ export class SegmentStore implements Store {
     if (dueMs !== 0 && wallMs >= dueMs) return undefined;
     this.#countReadAt(slot, words, at);
     const entry = this.#collections.entryOf(ref, key, select);
-    if (entry.value !== undefined) recordTable.lender.lend(entry.value);
+    if (entry.value !== undefined) this.#table.lender.lend(entry.value);
     return entry;
   }
 
   borrow(bytes: number): Uint8Array {
-    const room = this.#recordTable.lender.room(bytes);
-    this.#recordTable.lender.lend(room);
+    const room = this.#table.lender.room(bytes);
+    this.#table.lender.lend(room);
     return room;
   }
 
   giveBack(value: Uint8Array): void {
-    this.#recordTable.lender.giveBack(value);
+    this.#table.lender.giveBack(value);
   }
 
   merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult {
@@ -403,11 +305,11 @@ export class SegmentStore implements Store {
     const { hash } = this.#key;
     this.#foundSlot = NO_SLOT;
     if (held === 0) {
-      const { ledger } = this.#recordTable;
+      const { ledger } = this.#table;
       const floor = options?.belowFloor === true ? ledger.cleared(slot) : ledger.floor(slot);
       if (entry.version <= floor) return { status: "newer", heldVersion: floor };
     } else {
-      const heldVersion = this.#recordTable.versionOf(held);
+      const heldVersion = this.#table.versionOf(held);
       const order = compareVersions(entry, heldVersion);
       if (order === 0 && !this.#mayBeOldInvalidation(entry, held)) return STORED;
       if (order < 0) return { status: "newer", heldVersion: heldVersion.version };
@@ -433,14 +335,13 @@ export class SegmentStore implements Store {
   /** Whether a tombstone with the held value's version may be all that is left of an invalidation. */
   #mayBeOldInvalidation({ value, version }: Entry, held: number): boolean {
     return (
-      value === undefined &&
-      version <= this.invalidations.retiredVersion &&
-      !this.#recordTable.isTombstone(held)
+      value === undefined && version <= this.invalidations.retiredVersion && !this.#table.isTombstone(held)
     );
   }
 
   listen(listener: StoreListener): void {
     this.#listener = listener;
+    this.#cutoffs.readPrepared = listener.readPrepared;
   }
 
   hashOf(key: string): number {
@@ -448,12 +349,12 @@ export class SegmentStore implements Store {
   }
 
   countUse(slot: Slot, hash: number): void {
-    const ref = this.#recordTable.index.seek(slot, hash);
+    const ref = this.#table.index.seek(slot, hash);
     if (ref !== 0) countUseAt(this.#log.wordsOf(ref), this.#log.wordOf(ref));
   }
 
   countRead(slot: Slot, hash: number): void {
-    const ref = this.#recordTable.index.seek(slot, hash);
+    const ref = this.#table.index.seek(slot, hash);
     if (ref !== 0) this.#countReadAt(slot, this.#log.wordsOf(ref), this.#log.wordOf(ref));
   }
 
@@ -466,7 +367,7 @@ export class SegmentStore implements Store {
   }
 
   reportNextRead(slot: Slot, hash: number): void {
-    const ref = this.#recordTable.index.seek(slot, hash);
+    const ref = this.#table.index.seek(slot, hash);
     if (ref !== 0) setReportedAt(this.#log.wordsOf(ref), this.#log.wordOf(ref), 0);
   }
 
@@ -474,33 +375,19 @@ export class SegmentStore implements Store {
     this.#reportEpoch = (this.#reportEpoch % REPORT_EPOCHS) + 1;
   }
 
-  usedHashes(slot: Slot, after?: WalkPosition, last?: WalkPosition): readonly number[] {
-    const hashes: number[] = [];
-    for (const refs of this.#refsByTable(slot, after)) {
-      for (const ref of refs) {
-        const words = this.#log.wordsOf(ref);
-        const at = this.#log.wordOf(ref);
-        if (last !== undefined && this.#isAfter(ref, last)) return hashes;
-        for (let uses = usesAt(words, at); uses > 0; uses--) hashes.push(hashAt(words, at));
-      }
-    }
-    return hashes;
-  }
-
   applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult {
-    const recordTable = this.#recordTable;
-    const ref = recordTable.findVersion(purged);
+    const ref = this.#table.findVersion(purged);
     if (ref === 0) return ABSENT;
-    const order = compareVersions(recordTable.versionOf(ref), purged);
-    if (order > 0 || (order === 0 && recordTable.isTombstone(ref))) return DONE;
+    const order = compareVersions(this.#table.versionOf(ref), purged);
+    if (order > 0 || (order === 0 && this.#table.isTombstone(ref))) return DONE;
     this.#foundSlot = NO_SLOT;
-    if (recordTable.isTombstone(ref)) {
+    if (this.#table.isTombstone(ref)) {
       this.#dropTombstone(ref);
       return ABSENT;
     }
-    const dueMs = recordTable.dueOf(ref);
-    const key = recordTable.keyOf(ref);
-    if ((dueMs !== 0 && dueMs <= this.#wallMs) || this.#isRecordInvalidated(ref, key)) {
+    const dueMs = this.#table.dueOf(ref);
+    const key = this.#table.keyOf(ref);
+    if ((dueMs !== 0 && dueMs <= this.#wallMs) || this.#cutoffs.covers(ref, key)) {
       this.#expire(ref, this.#wallMs);
       return this.applyPurge(purged, isFinal);
     }
@@ -514,56 +401,55 @@ export class SegmentStore implements Store {
     const ref = this.#find(slot, key);
     if (ref === 0) return;
     this.#foundSlot = NO_SLOT;
-    this.raiseFloor(slot, this.#recordTable.versionOf(ref).version);
+    this.raiseFloor(slot, this.#table.versionOf(ref).version);
     this.#notifyGone(ref, "delete");
-    this.#recordTable.remove(ref);
+    this.#table.remove(ref);
   }
 
   expect(slot: Slot, count: number): void {
-    if (count > 0 && this.#makeRoom(0)) this.#recordTable.index.maybeBegin(slot, count);
+    if (count > 0 && this.#memory.makeRoom(0)) this.#table.index.maybeBegin(slot, count);
   }
 
   mergePacked(slot: Slot, entry: PackedEntry, wallMs: number): boolean {
     this.#wallMs = wallMs;
     this.#foundSlot = NO_SLOT;
-    const recordTable = this.#recordTable;
-    const { ledger } = recordTable;
+    const { ledger } = this.#table;
     const { valueBytes } = entry;
     const key = this.#key;
-    if (valueBytes === undefined || recordTable.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
+    if (valueBytes === undefined || this.#table.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
     const hasCutoffs = this.invalidations.seq > 0 || ledger.cleared(slot) > 0;
     if (isUnevictablePacked(entry) || (hasCutoffs && this.#isInvalidated(slot, entryOfPacked(entry))))
       return false;
     if (this.#isKeptByPolicy(entry) || this.#observer !== undefined || !key.maybeSetPacked(entry))
       return false;
-    if (recordTable.find(slot, key.hash, key) !== 0) return false;
-    if (key.length + valueBytes > this.#packedBytesMax) return false;
-    if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, key.hash)) return false;
-    const ref = recordTable.putPacked(slot, key, entry);
+    if (this.#table.find(slot, key.hash, key) !== 0) return false;
+    if (key.length + valueBytes > this.#memory.packedBytesMax) return false;
+    if (!this.#memory.makeRoom(valueBytes) || !this.#table.index.hasRoom(slot, key.hash)) return false;
+    const ref = this.#table.putPacked(slot, key, entry);
     if (this.#watch.watches(slot))
-      this.#watch.changed(slot, recordTable.entryOf(ref, recordTable.keyOf(ref)));
+      this.#watch.changed(slot, this.#table.entryOf(ref, this.#table.keyOf(ref)));
     return true;
   }
 
   floor(slot: Slot): number {
-    return this.#recordTable.ledger.floor(slot);
+    return this.#table.ledger.floor(slot);
   }
 
   clearedVersion(slot: Slot): number {
-    return this.#recordTable.ledger.cleared(slot);
+    return this.#table.ledger.cleared(slot);
   }
 
   newest(slot: Slot): number {
-    return this.#recordTable.ledger.newest(slot);
+    return this.#table.ledger.newest(slot);
   }
 
   raiseFloor(slot: Slot, version: number): void {
-    this.#recordTable.ledger.raiseFloor(slot, version);
+    this.#table.ledger.raiseFloor(slot, version);
   }
 
   clear(slot: Slot, version: number): number {
     this.#foundSlot = NO_SLOT;
-    const { ledger } = this.#recordTable;
+    const { ledger } = this.#table;
     const before = ledger.valuesIn(slot);
     if (version >= ledger.newest(slot)) this.#removeAll(slot);
     else this.#removeUpTo(slot, version);
@@ -573,173 +459,71 @@ export class SegmentStore implements Store {
     return before - ledger.valuesIn(slot);
   }
 
-  *entries(slot: Slot, part?: SlotPart): Generator<Entry, void> {
-    for (const refs of this.#refsByTable(slot, part)) {
-      for (let index = 0; index < refs.length; index++) {
-        if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
-        yield this.#listedEntry(refs[index]!);
-      }
-    }
+  entries(slot: Slot, part?: SlotPart): Iterable<Entry> {
+    return this.#listing.entries(slot, part);
   }
 
-  #listedEntry(ref: number): Entry {
-    const key = this.#recordTable.keyOf(ref);
-    return this.#isRecordInvalidated(ref, key)
-      ? invalidatedEntryOf(this.#recordTable.tombstoneOf(ref))
-      : this.#collections.entryOf(ref, key);
-  }
-
-  packAfter(slot: Slot, after: WalkPosition, taker: EntrySink): string {
-    const table = this.#recordTable;
-    const hasRules = this.invalidations.seq > 0;
-    let ref = 0;
-    for (const refs of this.#refsAfter(slot, after)) {
-      for (let index = 0; index < refs.length; index++) {
-        if (taker.isFull) return table.keyOf(ref);
-        if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
-        ref = refs[index]!;
-        const isInvalidated = hasRules && this.#isRecordInvalidated(ref, table.keyOf(ref));
-        if (!isInvalidated && table.showPacked(ref, this.#packed)) taker.packed(this.#packed);
-        else taker.entry(this.#listedEntry(ref));
-      }
-    }
-    return "";
-  }
-
-  #refsByTable(slot: Slot, part: SlotPart | undefined): Iterable<readonly number[]> {
-    const { index } = this.#recordTable;
-    if (part === undefined) return index.refsByTable(slot);
-    if (!("onlyHash" in part)) return this.#refsAfter(slot, part);
-    const refs: number[] = [];
-    for (let ref = index.seek(slot, part.onlyHash | 0); ref !== 0; ref = index.next()) refs.push(ref);
-    return [refs.sort(this.#byKey)];
-  }
-
-  readonly #byKey = (ref: number, other: number): number =>
-    this.#recordTable.keyOf(ref) < this.#recordTable.keyOf(other) ? -1 : 1;
-
-  *#refsAfter(slot: Slot, after: WalkPosition): Generator<readonly number[], void> {
-    for (const refs of this.#recordTable.index.sortedRefsByTable(slot, after.hash, this.#byKey)) {
-      const first = after.key === "" ? 0 : refs.findIndex((ref) => this.#isAfter(ref, after));
-      if (first !== -1) yield first === 0 ? refs : refs.slice(first);
-    }
-  }
-
-  #isAfter(ref: number, { hash, key }: WalkPosition): boolean {
-    const own = hashAt(this.#log.wordsOf(ref), this.#log.wordOf(ref)) >>> 0;
-    return own > hash || (own === hash && this.#recordTable.keyOf(ref) > key);
-  }
-
-  pack(slot: Slot, taker: EntrySink): number {
-    let count = 0;
-    for (const refs of this.#recordTable.index.refsByTable(slot)) {
-      for (let index = 0; index < refs.length; index++) {
-        if (taker.isFull) return count;
-        if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
-        const ref = refs[index]!;
-        if (this.#recordTable.showPacked(ref, this.#packed)) taker.packed(this.#packed);
-        else taker.entry(this.#collections.entryOf(ref, this.#recordTable.keyOf(ref)));
-        count++;
-      }
-    }
-    return count;
-  }
-
-  *fingerprints(slot: Slot, after: WalkPosition, wallMs: number): Generator<Fingerprints, void> {
-    for (const refs of this.#refsAfter(slot, after)) yield this.#fingerprintsOf(refs, wallMs);
-  }
-
-  #fingerprintsOf(refs: readonly number[], wallMs: number): Fingerprints {
-    const log = this.#log;
-    const size = refs.length * FINGERPRINT_BYTES;
-    if (this.#fingerprintBytes.length < size) this.#fingerprintBytes = new Uint8Array(2 * size);
-    const fingerprints = new Fingerprints(this.#fingerprintBytes.subarray(0, size));
-    for (let index = 0; index < refs.length; index++) {
-      if (index % LOOK_AHEAD === 0) log.prefetch(refs, index, LOOK_AHEAD);
-      const words = log.wordsOf(refs[index]!);
-      const at = log.wordOf(refs[index]!);
-      const dueMs = dueAt(words, at);
-      fingerprints.set(index, {
-        hash: hashAt(words, at),
-        version: versionAt(words, at),
-        origin: originAt(words, at),
-        isValue: (words[at]! & TOMBSTONE) === 0 && (dueMs === 0 || wallMs < dueMs),
-        uses: usesAt(words, at),
-      });
-    }
-    return fingerprints;
-  }
-
-  *heads(slot: Slot, part?: SlotPart): Generator<EntryHead, void> {
-    for (const refs of this.#refsByTable(slot, part)) {
-      for (const ref of refs) yield this.#listedHead(ref);
-    }
+  heads(slot: Slot, part?: SlotPart): Iterable<EntryHead> {
+    return this.#listing.heads(slot, part);
   }
 
   largestHeads(slots: ReadonlySet<Slot>): readonly EntryHead[] {
-    return [...this.#recordTable.findLargest(slots)].map((ref) => this.#listedHead(ref));
+    return [...this.#table.findLargest(slots)].map((ref) => this.#listing.headOf(ref));
   }
 
-  #listedHead(ref: number): EntryHead {
-    const key = this.#recordTable.keyOf(ref);
-    return this.#isRecordInvalidated(ref, key)
-      ? headOf(invalidatedEntryOf(this.#recordTable.tombstoneOf(ref)))
-      : this.#asRead(this.#recordTable.headOf(ref, key), ref);
+  pack(slot: Slot, taker: EntrySink): number {
+    return this.#listing.pack(slot, taker);
   }
 
-  *versionsAbove(slot: Slot, above: number): Generator<readonly [string, number], void> {
-    for (const refs of this.#refsByTable(slot, undefined)) {
-      for (const ref of refs) {
-        const { version } = this.#recordTable.versionOf(ref);
-        if (version > above) yield [this.#recordTable.keyOf(ref), version];
-      }
-    }
+  packAfter(slot: Slot, after: WalkPosition, taker: EntrySink): string {
+    return this.#listing.packAfter(slot, after, taker);
   }
 
-  #asRead(head: EntryHead, ref: number): EntryHead {
-    if (head.size === undefined || head.format !== VALUE_FORMAT.msgpack) return head;
-    const { format, value } = this.#recordTable.valuePrefixOf(ref);
-    const emptyAt = emptyAtOf({ format, value });
-    if (emptyAt < (head.expiresAt || Number.POSITIVE_INFINITY)) return { ...head, expiresAt: emptyAt };
-    if (!hasMetadata(format, value)) return head;
-    const expiresAt = freshUntil({ expiresAt: head.expiresAt, format, value });
-    return { ...head, expiresAt, size: isNegativeOrPlaceholder({ format, value }) ? undefined : head.size };
+  fingerprints(slot: Slot, after: WalkPosition, wallMs: number): Iterable<Fingerprints> {
+    return this.#listing.fingerprints(slot, after, wallMs);
+  }
+
+  usedHashes(slot: Slot, after?: WalkPosition, last?: WalkPosition): readonly number[] {
+    return this.#listing.usedHashes(slot, after, last);
+  }
+
+  versionsAbove(slot: Slot, above: number): Iterable<readonly [string, number]> {
+    return this.#listing.versionsAbove(slot, above);
   }
 
   count(slot: Slot): number {
-    return this.#recordTable.ledger.valuesIn(slot);
+    return this.#table.ledger.valuesIn(slot);
   }
 
   countIn(database: number, slot?: Slot): number {
-    return this.#recordTable.valuesOf(database, slot);
+    return this.#table.valuesOf(database, slot);
   }
 
   countExpiring(database: number, slot?: Slot): number {
-    const { expiring } = this.#recordTable;
+    const { expiring } = this.#table;
     return (slot === undefined ? expiring?.total(database) : expiring?.inSlot(slot, database)) ?? 0;
   }
 
   digest(slot: Slot): SlotDigest {
-    return this.#recordTable.ledger.digest(slot);
+    return this.#table.ledger.digest(slot);
   }
 
   strictDigest(slot: Slot): SlotDigest {
-    return this.#recordTable.ledger.strictDigest(slot);
+    return this.#table.ledger.strictDigest(slot);
   }
 
   drop(slot: Slot): void {
     this.#foundSlot = NO_SLOT;
     if (this.count(slot) > 0) this.#reclaimer.slotDropped();
     this.#removeAll(slot);
-    this.#recordTable.ledger.resetFloors(slot);
+    this.#table.ledger.resetFloors(slot);
   }
 
   invalidate(rules: InvalidationRules): boolean {
     this.#foundSlot = NO_SLOT;
     if (!this.invalidations.add(rules)) return false;
     for (const [prefix, version] of rules.prefixes)
-      if (prefix === "" || isDatabasePrefix(prefix))
-        this.#recordTable.noteFlushed(databaseOf(prefix), version);
+      if (prefix === "" || isDatabasePrefix(prefix)) this.#table.noteFlushed(databaseOf(prefix), version);
     this.#sweeper.invalidated();
     this.#watch.invalidated(rules);
     return true;
@@ -748,54 +532,25 @@ export class SegmentStore implements Store {
   sweep(wallMs: number, budget: number, versionMax = Number.POSITIVE_INFINITY): number {
     this.#foundSlot = NO_SLOT;
     this.#wallMs = wallMs;
-    if (++this.#sweeps % SWEEPS_PER_REFUSAL === 0) this.#pool.retry();
     this.#sweeper.sweep(wallMs, budget, versionMax);
     this.#collections.sweep(wallMs);
-    if (budget > 0) {
-      this.#largeWanted *= LARGE_DECAY;
-      if (this.#spareBytes() > this.#options.bytesMax * REPAID_ABOVE_SHARE) this.#pool.repay();
-      this.#reclaimer.work(budget * RECLAIM_PER_UNIT, { freeGoal: this.#sweepGoal() });
-      this.#pool.maybeRelease(Math.ceil(this.#pool.countMax * IDLE_SHARE));
-    }
-    return this.#pool.freeCount < this.#sweepGoal() ? wallMs : this.#sweeper.nextDueMs();
+    return this.#memory.sweep(budget) ? wallMs : this.#sweeper.nextDueMs();
   }
 
   reserve(bytes: number): boolean {
-    if (bytes > this.#options.bytesMax * RESERVED_SHARE_MAX) return false;
-    if (bytes > this.#reservedBytes && bytes > storedRoom("lock", this.unevictableUsage())) return false;
-    this.#reservedBytes = bytes;
-    return true;
+    return this.#memory.reserve(bytes);
   }
 
   unevictableUsage(): UnevictableUsage {
-    const pinnedBytes = this.#indexedBytes(PINNED);
-    const transactionBytes = this.#indexedBytes(TRANSACTIONS);
-    const bytes = pinnedBytes + transactionBytes + this.#indexedBytes(LOCKS);
-    return {
-      bytesMax: this.#options.bytesMax,
-      bytes,
-      pinnedBytes,
-      transactionBytes,
-      reservedBytes: this.#reservedBytes,
-    };
-  }
-
-  #indexedBytes(queue: Queue): number {
-    return this.#log.liveBytes(queue) + INDEX_BYTES * this.#log.liveRecords(queue);
-  }
-
-  /** The memory that is free or holds evictable values. */
-  #spareBytes(): number {
-    const freeBytes = this.#pool.freeCount * this.#pool.segmentBytes;
-    return freeBytes + this.#log.liveBytes(SMALL) + this.#log.liveBytes(MAIN);
+    return this.#memory.unevictableUsage();
   }
 
   stats(): StoreStats {
-    const { ledger } = this.#recordTable;
+    const { ledger } = this.#table;
     return {
       entries: ledger.values,
       tombstones: ledger.total - ledger.values,
-      bytes: this.#pool.inUse * this.#pool.segmentBytes + this.#reclaimer.ghosts.bytes,
+      bytes: this.#log.pool.inUse * this.#options.segmentBytes + this.#reclaimer.ghosts.bytes,
       bytesMax: this.#options.bytesMax,
       reclaimableBytes: this.#log.deadBytes,
       pinnedBytes: this.#log.liveBytes(PINNED) + this.#log.liveBytes(LOCKS),
@@ -812,85 +567,46 @@ export class SegmentStore implements Store {
     return this.#log.killed;
   }
 
-  /** How many segments background maintenance tries to keep free for the next writes. */
-  #sweepGoal(): number {
-    return Math.max(this.#freeWanted, this.#largeWanted);
-  }
-
   /** The address of the key's record, or 0. Cached, because a replica often reads a key, then writes it. */
   #find(slot: Slot, key: string): number {
     if (this.#foundSlot === slot && this.#foundKey === key) return this.#found;
     this.#foundKey = key;
     this.#foundSlot = slot;
     this.#key.set(key);
-    this.#found = this.#recordTable.find(slot, this.#key.hash, this.#key);
-    if (this.#found !== 0 && this.#isRecordInvalidated(this.#found, key)) {
+    this.#found = this.#table.find(slot, this.#key.hash, this.#key);
+    if (this.#found !== 0 && this.#cutoffs.covers(this.#found, key)) {
       this.#expire(this.#found, this.#wallMs);
-      this.#found = this.#recordTable.find(slot, this.#key.hash, this.#key);
+      this.#found = this.#table.find(slot, this.#key.hash, this.#key);
     }
     return this.#found;
   }
 
-  cutoffOf(entry: Content & Pick<Entry, "key" | "version">, cleared: number): number {
-    const { key, version, format, value } = entry;
-    if (value === undefined || (cleared === 0 && !this.invalidations.mayCover(key))) return 0;
-    const cutoff = Math.max(cleared, this.invalidations.versionFor(key, format, value));
-    if (cutoff >= dataVersionOf(entry)) return cutoff;
-    const intent = isPrepared(entry) ? this.#listener.readPrepared?.(value) : undefined;
-    if (intent === undefined) return 0;
-    const cutoffs = [intent.before, intent.after]
-      .filter((content) => content.value !== undefined)
-      .map((content) => this.cutoffOf({ ...content, key, version, expiresAt: 0 }, cleared));
-    return cutoffs.includes(0) ? 0 : Math.max(0, ...cutoffs);
+  cutoffOf(entry: Entry, cleared: number): number {
+    return this.#cutoffs.cutoffOf(entry, cleared);
   }
 
   #isInvalidated(slot: Slot, entry: Entry): boolean {
     return this.cutoffOf(entry, this.clearedVersion(slot)) > 0;
   }
 
-  #isRecordInvalidated(ref: number, key: string, cleared = 0): boolean {
-    const table = this.#recordTable;
-    if ((cleared === 0 && !this.invalidations.mayCover(key)) || table.isTombstone(ref)) return false;
-    const expiresAt = table.dueOf(ref);
-    const { format, value } = isPrepared({ expiresAt }) ? table.entryOf(ref, key) : table.valuePrefixOf(ref);
-    return (
-      this.cutoffOf({ key, version: table.versionOf(ref).version, format, value, expiresAt }, cleared) > 0
-    );
-  }
-
-  /** A write intent hides the tags of its two values, so their rules must outlast its transaction. */
-  #holdRulesOfIntent(ref: number, key: string): void {
-    if (!isPrepared({ expiresAt: this.#recordTable.dueOf(ref) })) return;
-    const intent = this.#listener.readPrepared?.(this.#recordTable.entryOf(ref, key).value);
-    if (intent === undefined) return;
-    this.#holdRule(key, intent.before);
-    this.#holdRule(key, intent.after);
-  }
-
-  /** Leaves the value's invalidation to another scan. */
-  #holdRule(key: string, { format, value }: Pick<Entry, "format" | "value">): void {
-    if (this.invalidations.maybeHold(key, format, value)) this.#sweeper.invalidated();
-  }
-
   #storeValue({ slot, hash, entry, held }: Arrival, options?: MergeOptions): MergeResult {
     const isCold = options?.cold === true;
-    const recordTable = this.#recordTable;
     const killed = this.#log.killed;
     const key = this.#key;
     const dueMs = entry.expiresAt;
     const valueBytes = entry.value?.length ?? 0;
-    if (recordTable.bytesFor(entry, { keyBytes: key.length, valueBytes, dueMs }) > this.#entryBytesMax)
+    if (this.#table.bytesFor(entry, { keyBytes: key.length, valueBytes, dueMs }) > this.#memory.entryBytesMax)
       return FULL;
     const place = this.#unevictablePlaceOf(entry);
     const hasRoom =
       place === undefined && !this.#holdsUnevictable(held)
-        ? this.#makeRoom(valueBytes)
+        ? this.#memory.makeRoom(valueBytes)
         : this.#makeBudgetedRoom(entry, held, options?.isRestored === true);
-    if (!hasRoom || !recordTable.index.hasRoom(slot, hash)) return FULL;
+    if (!hasRoom || !this.#table.index.hasRoom(slot, hash)) return FULL;
     // Freeing memory may have moved or evicted the key's current record. If so, look it up again.
-    const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
+    const replaced = this.#log.killed === killed ? held : this.#table.find(slot, hash, key);
     const { queue, uses } = place ?? this.#placeOf(replaced, hash, isCold);
-    recordTable.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
+    this.#table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
     if (isCold && options?.isCounted !== true && queue === MAIN && uses === 0)
       this.#listener.idle(slot, hash);
     return STORED;
@@ -905,51 +621,30 @@ export class SegmentStore implements Store {
   #makeBudgetedRoom(entry: Entry, held: number, isRestored: boolean): boolean {
     const valueBytes = entry.value?.length ?? 0;
     const isUpdate = this.#holdsUnevictable(held);
-    const growth =
-      valueBytes + (isUpdate ? -this.#recordTable.lengthsOf(held).storedBytes : this.#key.length);
+    const growth = valueBytes + (isUpdate ? -this.#table.lengthsOf(held).storedBytes : this.#key.length);
     const kind = isRestored || growth <= 0 ? "owed" : storedKindOf(entry, isUpdate);
-    if (growth > 0 && this.isUnevictable(entry) && growth > this.#roomFor(kind)) return false;
-    const step = Math.ceil(this.#pool.countMax * OVERDRAFT_STEP_SHARE);
-    while (!this.#makeRoom(valueBytes)) if (kind !== "owed" || !this.#pool.maybeOverdraw(step)) return false;
-    return true;
-  }
-
-  /** An overdraft is for gaps and the index. The records must fit, as in any store of this size. */
-  #roomFor(kind: StoredKind): number {
-    const log = this.#log;
-    const liveBytes = log.liveBytes(PINNED) + log.liveBytes(LOCKS) + log.liveBytes(TRANSACTIONS);
-    const liveBytesMax = (this.#pool.countMax - FREE_MIN / 2) * this.#pool.segmentBytes;
-    return Math.min(liveBytesMax - liveBytes, storedRoom(kind, this.unevictableUsage()));
+    if (growth > 0 && this.isUnevictable(entry) && growth > this.#memory.roomFor(kind)) return false;
+    return kind === "owed" ? this.#memory.makeOwedRoom(valueBytes) : this.#memory.makeRoom(valueBytes);
   }
 
   #storePatch({ slot, hash, entry, held }: Arrival, patch: Patch): MergeResult {
-    const recordTable = this.#recordTable;
-    if (isValueHead(entry) && held !== 0 && isSameVersion(recordTable.versionOf(held), patch.base)) {
+    if (isValueHead(entry) && held !== 0 && isSameVersion(this.#table.versionOf(held), patch.base)) {
       const { format, value } = bareValue(this.#collections.entryOf(held, entry.key));
       const whole = value && { ...entry, ...withMetadataOf(entry, { format, value }) };
       if (whole !== undefined) return this.#storeValue({ slot, hash, entry: whole, held });
     }
     const open = this.#collections.patched(held, entry, patch);
     if (open === undefined)
-      return { status: "newer", heldVersion: held === 0 ? 0 : recordTable.versionOf(held).version };
+      return { status: "newer", heldVersion: held === 0 ? 0 : this.#table.versionOf(held).version };
     const key = this.#key;
-    const hasRoom = this.#makeRoom(patch.bytes.length);
+    const hasRoom = this.#memory.makeRoom(patch.bytes.length);
     // Freeing memory may have moved or evicted the key's record.
-    const replaced = recordTable.find(slot, hash, key);
+    const replaced = this.#table.find(slot, hash, key);
     const { queue, uses } = this.#unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, false);
     const staysInQueue = replaced !== 0 && this.#log.queueOf(replaced) === queue;
     if (hasRoom && staysInQueue && this.#collections.shouldAppend(replaced, open, patch.bytes)) {
-      recordTable.put({
-        slot,
-        hash,
-        key,
-        entry,
-        queue,
-        uses,
-        dueMs: entry.expiresAt,
-        replaced,
-        patch: patch.bytes,
-      });
+      const dueMs = entry.expiresAt;
+      this.#table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced, patch: patch.bytes });
     } else {
       const whole = { ...entry, value: wholeValueOf(open) };
       if (this.#storeValue({ slot, hash, entry: whole, held: replaced }) === FULL) return FULL;
@@ -972,28 +667,27 @@ export class SegmentStore implements Store {
   }
 
   #storeTombstone({ slot, hash, entry, held }: Arrival, dropAt: number): void {
-    const recordTable = this.#recordTable;
     const killed = this.#log.killed;
     const key = this.#key;
-    const bytes = recordTable.bytesFor(entry, { keyBytes: key.length, valueBytes: 0, dueMs: dropAt });
+    const bytes = this.#table.bytesFor(entry, { keyBytes: key.length, valueBytes: 0, dueMs: dropAt });
     const hasRoom =
-      bytes <= this.#tombstoneBytesMax && this.#makeRoom(0) && recordTable.index.hasRoom(slot, hash);
-    const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
+      bytes <= this.#tombstoneBytesMax && this.#memory.makeRoom(0) && this.#table.index.hasRoom(slot, hash);
+    const replaced = this.#log.killed === killed ? held : this.#table.find(slot, hash, key);
     if (!hasRoom) {
       // No room for the tombstone. Raise the slot's floor instead, so that an older write of the key is still
       // rejected.
-      if (replaced !== 0) recordTable.remove(replaced);
+      if (replaced !== 0) this.#table.remove(replaced);
       this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin }, entry);
       return;
     }
-    recordTable.put({ slot, hash, key, entry, queue: TOMBSTONES, uses: 0, dueMs: dropAt, replaced });
-    this.#dropExcessTombstones();
+    this.#table.put({ slot, hash, key, entry, queue: TOMBSTONES, uses: 0, dueMs: dropAt, replaced });
+    this.#reclaimer.dropTombstonesBeyond(this.#tombstoneBytesMax);
   }
 
   /** Drops a tombstone. Raises the slot's floor to its version, so older writes of the key still fail. */
   #dropTombstone(ref: number): void {
-    this.#notePurged(this.#hashedVersionOf(ref), this.#recordTable.headOf(ref, ""));
-    this.#recordTable.remove(ref);
+    this.#notePurged(this.#hashedVersionOf(ref), this.#table.headOf(ref, ""));
+    this.#table.remove(ref);
   }
 
   #notePurged(purged: HashedVersion, tombstone?: DroppedTombstone): void {
@@ -1008,74 +702,21 @@ export class SegmentStore implements Store {
     return { slot, hash: hashAt(words, at), version: versionAt(words, at), origin: originAt(words, at) };
   }
 
-  /** Drops the oldest tombstones until the rest fit in `tombstoneShare`. Amortised constant cost. */
-  #dropExcessTombstones(): void {
-    const log = this.#log;
-    while (log.liveBytes(TOMBSTONES) > this.#tombstoneBytesMax) {
-      const segment = log.oldest(TOMBSTONES);
-      assert(segment !== NONE, "a segment of tombstones");
-      if (segment !== this.#dropSegment || log.birthOf(segment) !== this.#dropBirth) {
-        this.#dropSegment = segment;
-        this.#dropBirth = log.birthOf(segment);
-        this.#dropOffset = FIRST_OFFSET;
-      }
-      assert(this.#dropOffset < log.usedOf(segment), "a live tombstone in the segment");
-      const words = this.#pool.wordsOf(segment);
-      const at = log.wordAt(segment, this.#dropOffset);
-      this.#dropOffset += sizeAt(words, at);
-      if ((words[at]! & DEAD) !== 0) continue;
-      const ref = log.refOf(segment, at);
-      if (this.#recordTable.isOrphan(words, at)) log.kill(ref);
-      else this.#dropTombstone(ref);
-    }
-  }
-
-  /** Frees enough segments for a value of this size. Returns false if that is impossible. */
-  #makeRoom(valueBytes: number): boolean {
-    const pool = this.#pool;
-    const needed = FREE_MIN + this.#recordTable.segmentsFor(valueBytes) - 3;
-    this.#limitPool();
-    pool.preallocate(Math.max(needed, this.#freeWanted));
-    // Do not evict for a value that cannot fit anyway.
-    if (needed > pool.usableCount) return false;
-    const shortage = this.#freeWanted - pool.freeCount;
-    if (shortage > 0) {
-      const bytes = 256 + valueBytes;
-      const pace =
-        PACE_MIN + ((PACE_MAX - PACE_MIN) * Math.min(shortage, this.#freeWanted)) / this.#freeWanted;
-      this.#reclaimer.work(Math.min(bytes, pool.segmentBytes) * pace);
-    }
-    // Making room for a large value is slow, so keep enough segments free for another value of this size.
-    if (needed > FREE_MIN) {
-      this.#largeWanted = Math.min(Math.max(this.#largeWanted, needed), pool.countMax * LARGE_SHARE_MAX);
-    }
-    return pool.freeCount >= needed || this.#reclaimer.free(needed);
-  }
-
-  /** Sets the pool's memory limit: the budget, minus reserved bytes and the table of evicted keys' hashes. */
-  #limitPool(): void {
-    const { ghosts } = this.#reclaimer;
-    const ghostBytes = Math.max(ghosts.bytes, GhostQueue.bytesFor(this.#recordTable.ledger.total));
-    const bytesMax = this.#options.bytesMax - ghostBytes - this.#reservedBytes;
-    this.#pool.setLimit(Math.floor(bytesMax / this.#pool.segmentBytes));
-  }
-
   #removeAll(slot: Slot): void {
-    const { ledger } = this.#recordTable;
+    const { ledger } = this.#table;
     if (ledger.allIn(slot) === 0) return;
-    if (ledger.allIn(slot) <= EAGER_DROP_MAX || !this.#recordTable.maybeOrphanSlot(slot)) {
+    if (ledger.allIn(slot) <= EAGER_DROP_MAX || !this.#table.maybeOrphanSlot(slot)) {
       this.#removeUpTo(slot, Number.POSITIVE_INFINITY);
     } else this.#sweeper.slotOrphaned();
   }
 
   /** Removes the slot's entries up to `version`. Visits every record of the slot. */
   #removeUpTo(slot: Slot, version: number): void {
-    const recordTable = this.#recordTable;
     const tombstones: Entry[] = [];
-    for (const ref of [...recordTable.index.refs(slot)]) {
-      if (recordTable.versionOf(ref).version <= version) recordTable.remove(ref);
-      else if (this.#isRecordInvalidated(ref, recordTable.keyOf(ref), version))
-        tombstones.push(invalidatedEntryOf(recordTable.tombstoneOf(ref)));
+    for (const ref of [...this.#table.index.refs(slot)]) {
+      if (this.#table.versionOf(ref).version <= version) this.#table.remove(ref);
+      else if (this.#cutoffs.covers(ref, this.#table.keyOf(ref), version))
+        tombstones.push(invalidatedEntryOf(this.#table.tombstoneOf(ref)));
     }
     // These entries have old data under a version above the slot's floor.
     for (const tombstone of tombstones) this.#merge(slot, tombstone, this.#wallMs, undefined);
@@ -1083,30 +724,29 @@ export class SegmentStore implements Store {
 
   #notifyGone(ref: number, cause: RemovalCause): void {
     const slot = slotAt(this.#log.wordsOf(ref), this.#log.wordOf(ref)) as Slot;
-    if (this.#watch.watches(slot)) this.#watch.gone(slot, this.#recordTable.keyOf(ref));
+    if (this.#watch.watches(slot)) this.#watch.gone(slot, this.#table.keyOf(ref));
     if (this.#observer === undefined) return;
-    const key = this.#recordTable.keyOf(ref);
+    const key = this.#table.keyOf(ref);
     if (this.#observer.wants(slot, key))
       this.#observer.removed(slot, this.#collections.entryOf(ref, key, OUTLINE), cause);
   }
 
   /** Handles an expired value, or a tombstone past its TTL, that the sweeper found. */
   #onDue(ref: number): void {
-    if (this.#recordTable.isTombstone(ref)) this.#dropTombstone(ref);
-    else this.#expire(ref, this.#recordTable.removalDueOf(ref));
+    if (this.#table.isTombstone(ref)) this.#dropTombstone(ref);
+    else this.#expire(ref, this.#table.removalDueOf(ref));
   }
 
   /** Replaces a value that expired or was invalidated at `wallMs` with a tombstone. */
   #expire(ref: number, wallMs: number): void {
-    const recordTable = this.#recordTable;
     this.#expirationsTotal++;
-    const dueMs = recordTable.dueOf(ref);
+    const dueMs = this.#table.dueOf(ref);
     this.#notifyGone(ref, dueMs !== 0 && dueMs <= wallMs ? "expire" : "delete");
     const words = this.#log.wordsOf(ref);
     const at = this.#log.wordOf(ref);
     const slot = slotAt(words, at) as Slot;
-    const expired = recordTable.tombstoneOf(ref);
-    const entry = this.#isRecordInvalidated(ref, expired.key) ? invalidatedEntryOf(expired) : expired;
+    const expired = this.#table.tombstoneOf(ref);
+    const entry = this.#cutoffs.covers(ref, expired.key) ? invalidatedEntryOf(expired) : expired;
     this.#key.set(entry.key);
     const arrival = { slot, hash: hashAt(words, at), entry, held: ref };
     this.#storeTombstone(arrival, wallMs + this.#options.tombstoneTtlMs);
@@ -1122,26 +762,4 @@ function storedKindOf(entry: Entry, isUpdate: boolean): StoredKind {
 function isUnevictablePacked(entry: PackedEntry): boolean {
   const { view, keyAt, valueAt, valueBytes = 0 } = entry;
   return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayBeEvictionExempt(view, valueAt, valueBytes);
-}
-
-/** Fills in the defaults. @throws {CacheError} ERR_INVALID_OPTION when an option is out of range */
-function resolveSegmentStoreOptions(options: SegmentStoreOptions): Readonly<Required<SegmentStoreOptions>> {
-  const { bytesMax, tombstoneShare = 0.05, tombstoneTtlMs = 15 * 60_000 } = options;
-  if (!Number.isSafeInteger(bytesMax) || bytesMax < 1 || bytesMax > BYTES_MAX)
-    throw invalidOption("bytesMax", `a safe integer from 1 to ${BYTES_MAX}`, bytesMax);
-  const { segmentBytes = defaultSegmentBytes(bytesMax), eviction = "all", countsExpiring = false } = options;
-  if (!(tombstoneShare >= 0 && tombstoneShare <= TOMBSTONE_SHARE_MAX))
-    throw invalidOption("tombstoneShare", `a number from 0 to ${TOMBSTONE_SHARE_MAX}`, tombstoneShare);
-  if (!Number.isSafeInteger(tombstoneTtlMs) || tombstoneTtlMs < 1)
-    throw invalidOption("tombstoneTtlMs", "a safe integer from 1", tombstoneTtlMs);
-  const isPower = Number.isSafeInteger(segmentBytes) && Number.isInteger(Math.log2(segmentBytes));
-  if (!isPower || segmentBytes < SEGMENT_BYTES_MIN || segmentBytes > SEGMENT_BYTES_MAX)
-    throw invalidOption("segmentBytes", "a power of two from 512 to 262144", segmentBytes);
-  return Object.freeze({ bytesMax, tombstoneShare, tombstoneTtlMs, segmentBytes, eviction, countsExpiring });
-}
-
-function defaultSegmentBytes(bytesMax: number): number {
-  let bytes = 1024;
-  while (bytes < SEGMENT_BYTES_MAX && bytes * SEGMENTS_WANTED < bytesMax) bytes *= 2;
-  return bytes;
 }

@@ -240,7 +240,7 @@ export interface Store {
    */
   peek(slot: Slot, key: string, select?: Uint8Array): Entry | undefined;
   /** The key's decoded collection, unless it is small. The caller must undo any change to it at once. */
-  openCollection?(slot: Slot, key: string): OpenCollection | undefined;
+  openCollection(slot: Slot, key: string): OpenCollection | undefined;
   /** Like {@link Store.peek}, without the value. */
   head(slot: Slot, key: string): EntryHead | undefined;
   /** The key's unexpired, possibly stale value; never a tombstone. Counts as a use for eviction. */
@@ -248,7 +248,7 @@ export interface Store {
   /** A buffer from the pool for large values. It may hold old data. */
   borrow(bytes: number): Uint8Array;
   /** Hands back a value from {@link Store.get} or `borrow` that is no longer needed, for reuse. */
-  giveBack?(value: Uint8Array): void;
+  giveBack(value: Uint8Array): void;
   /** Stores `entry` if it is newer than the key's current entry (last write wins). */
   merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult;
 
@@ -256,7 +256,7 @@ export interface Store {
   listen(listener: StoreListener): void;
 
   /** Sets or removes the observer of keys. */
-  observe?(observer: KeyObserver | undefined): void;
+  observe(observer: KeyObserver | undefined): void;
 
   /** The 32-bit hash, signed, by which replicas name the key to each other. */
   hashOf(key: string): number;
@@ -314,19 +314,19 @@ export interface Store {
    * Fast zero-copy alternative to {@link Store.entries}. Passes entries to `taker` until `taker` is full, in
    * the order of {@link Store.heads}, and returns their number. Includes invalidated entries.
    */
-  pack?(slot: Slot, taker: EntrySink): number;
+  pack(slot: Slot, taker: EntrySink): number;
   /**
    * Like {@link Store.pack}, for the entries that {@link Store.entries} lists beyond `after`. `taker` must
    * have room for one. Returns the key after which to resume; "" if the slot is complete.
    */
   packAfter(slot: Slot, after: WalkPosition, taker: EntrySink): string;
   /** Presizes the slot for `count` entries that are about to arrive. */
-  expect?(slot: Slot, count: number): void;
+  expect(slot: Slot, count: number): void;
   /**
    * Fast path of {@link Store.merge} for snapshots and copied slots. It handles only a plain value whose key
    * is not in the store, and returns false for any other entry. It skips the check against evicted versions.
    */
-  mergePacked?(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
+  mergePacked(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**
    * Like {@link Store.entries}, without the values and as a reader sees them: `expiresAt` is when the value
    * becomes stale, and a negative-cache entry has no `size`.
@@ -339,9 +339,9 @@ export interface Store {
    */
   fingerprints(slot: Slot, after: WalkPosition, wallMs: number): Iterable<Fingerprints>;
   /** The keys and versions of the slot's entries that are newer than `version`. Decodes no other entry. */
-  versionsAbove?(slot: Slot, version: number): Iterable<readonly [key: string, version: number]>;
+  versionsAbove(slot: Slot, version: number): Iterable<readonly [key: string, version: number]>;
   /** Like {@link Store.heads}, for the largest values in these slots (`largest-values.ts`). Bounded cost. */
-  largestHeads?(slots: ReadonlySet<Slot>): readonly EntryHead[];
+  largestHeads(slots: ReadonlySet<Slot>): readonly EntryHead[];
   /** The number of values in the slot. */
   count(slot: Slot): number;
   /** The number of values in a numbered database: in one hash slot, or in all. Constant cost. */

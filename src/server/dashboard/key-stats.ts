@@ -29,7 +29,7 @@ export function sampleKeyStats(
   store: Pick<Store, "heads" | "count" | "largestHeads">,
   random: () => number,
 ): KeyStats {
-  const known = store.largestHeads?.(new Set(owned)) ?? [];
+  const known = store.largestHeads(new Set(owned));
   const knownKeys = new Set(known.map(({ key }) => key));
   const others = sample(owned, store, random).filter(([{ key }]) => !knownKeys.has(key));
   const byPrefix = new Map<string, { keys: number; bytes: number }>();

@@ -4,7 +4,8 @@
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import type { Slot } from "../../../src/base/ids.ts";
 import { bareValue, isEvictionExempt } from "../../../src/core/shared/entry-metadata.ts";
-import { SegmentStore, type SegmentStoreOptions } from "../../../src/core/store/segment-store.ts";
+import { SegmentStore } from "../../../src/core/store/segment-store.ts";
+import type { SegmentStoreOptions } from "../../../src/core/store/segment-store-options.ts";
 import {
   type HashedVersion,
   type PurgeResult,

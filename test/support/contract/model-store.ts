@@ -27,6 +27,14 @@ interface Item {
 /** The store interface without the methods for eviction, because the model never evicts. */
 export type BasicStore = Omit<
   Store,
+  | "openCollection"
+  | "giveBack"
+  | "observe"
+  | "pack"
+  | "expect"
+  | "mergePacked"
+  | "versionsAbove"
+  | "largestHeads"
   | "unevictableUsage"
   | "eviction"
   | "isUnevictable"

@@ -15,6 +15,7 @@ function storeOf(slots: readonly (readonly (readonly [key: string, size: number 
     looked: 0,
     owned: slots.map((_, slot) => slot as Slot),
     store: {
+      largestHeads: () => [],
       count: (slot: Slot) => slots[slot]!.length,
       *heads(slot: Slot) {
         for (const [key, size] of slots[slot]!) {
