@@ -6,6 +6,7 @@
 import { randomInt } from "node:crypto";
 import type { Grants } from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
+import { DIRECT } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { ClientReply } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
@@ -157,7 +158,11 @@ export class Connections {
     this.#grants = link.remote.access.grants;
     if (connection.isDropped) link.terminate("dropped");
     else if (isForeign) link.terminate("it belongs to another cluster");
-    else this.#ports.feed({ kind: "link", address, isUp: true, capabilities: link.remote.capabilities });
+    else {
+      const { protocol, capabilities } = link.remote;
+      const acceptsDirect = capabilities.includes(DIRECT);
+      this.#ports.feed({ kind: "link", address, isUp: true, protocol, acceptsDirect });
+    }
     return {
       onMessages: (messages) => {
         // The cast is safe: the decoder rejects any message from a node that is not a reply.

@@ -21,6 +21,7 @@
 import type { Socket } from "node:net";
 import type WebSocket from "ws";
 import type { Message, Path } from "../../core/messages/message.ts";
+import { isInProtocol } from "../../core/messages/protocol.ts";
 import { decodeFrame, encodeFrame, releaseFrame } from "../../wire/codec.ts";
 import type { FrameCost } from "../../wire/field-codecs.ts";
 import { FRAME_ITEMS_MAX, type LinkLimits } from "../../wire/limits.ts";
@@ -185,7 +186,7 @@ export class WebSocketLink implements Link, Writer {
   }
 
   send(message: Message): void {
-    if (this.#state !== "open") return;
+    if (this.#state !== "open" || !isInProtocol(message, this.remote.protocol)) return;
     const { bytes, items } = costOf(message);
     if (message.kind === "got") this.#inbox?.noteReply(bytes);
     const count = this.#queue.push(message);

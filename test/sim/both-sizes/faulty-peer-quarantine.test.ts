@@ -76,7 +76,7 @@ describe("FaultyPeerQuarantine", () => {
     [
       "the answer to a clear",
       (known) => ({
-        ...{ kind: "clearReplicaReply", id: 1, status: "ok", counts: [true], newest: 0, known },
+        ...{ kind: "clearReplicaReply", id: 1, status: "ok", isInSync: [true], newest: 0, known },
       }),
     ],
     [
@@ -89,8 +89,8 @@ describe("FaultyPeerQuarantine", () => {
     [
       "a copied floor",
       (floor) => ({
-        ...{ kind: "pulled", id: 1, status: "ok", entries: [], slotsDone: 1, floors: [floor], cleared: [0] },
-        ...{ entitled: [true], isSame: [false], after: "", isBusy: false },
+        ...{ kind: "pulledSlots", id: 1, status: "ok", outcomes: ["sent"], floors: [floor], cleared: [0] },
+        ...{ after: "", records: new Uint8Array(0), unmatched: new Uint8Array(0), load: "idle" },
       }),
     ],
     [

@@ -86,8 +86,6 @@ export class FullLoad extends Callers {
   /** @throws {Violation} when the node has evicted a hot key of a healthy cluster */
   evicted(node: NodeProcess, key: string): void {
     const { world } = this;
-    // Replicas evict independently until the last node is upgraded (docs/operations.md).
-    if (world.evictsIndependently) return;
     const use = this.#inUse.get(key);
     if (use === undefined || world.nowMs - use.lastMs > 2 * HOT_PAUSE_MS_MAX) return;
     if (isAbandonedPreCopy(node, key)) return;

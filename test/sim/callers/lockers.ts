@@ -124,7 +124,7 @@ export class Lockers extends Callers {
     const { client, machine, what } = locker;
     if (machine.phase === "asking" && request.kind === "write") locker.sleptMs = client.sleptMs;
     this.call(client, { f: "lock", key: what.key, request }, (result) => {
-      this.#step(locker, (nowMs) => machine.answered(request, answerIn(request, result), nowMs));
+      this.#step(locker, (nowMs) => machine.answered(request, answerIn(result), nowMs));
     });
   }
 
@@ -214,10 +214,7 @@ export class Lockers extends Callers {
   }
 }
 
-function answerIn(request: LockRequest, result: Settled) {
+function answerIn(result: Settled) {
   if (result.ok && result.lock !== undefined) return result.lock;
-  // As in client/features/locks/lock-requests.ts: a node of an earlier release keeps no wait queue.
-  if (request.kind === "queue" && !result.ok && result.code === "ERR_UNSUPPORTED")
-    return { kind: "queued", status: "none" } as const;
   return { kind: "failed", error: result, isPassing: true } as const;
 }

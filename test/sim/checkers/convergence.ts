@@ -12,13 +12,7 @@ export function findDivergence(world: World, keys: Iterable<string>): string[] {
   for (const key of keys) {
     const held = world.rings.replicasOf(ringId, key).map((id) => {
       const entry = world.nodes.get(id)?.store?.peek(slotOfKey(key), key);
-      const text = world.excuses(
-        "copy evicted elsewhere in an upgrade",
-        wasEvictedIndependently(world, entry),
-      )
-        ? NOTHING
-        : describeEntry(entry, EPOCH_MS + world.nowMs);
-      return { id, text };
+      return { id, text: describeEntry(entry, EPOCH_MS + world.nowMs) };
     });
 
     if (held.some(({ text }) => text !== held[0]!.text)) {
@@ -29,13 +23,6 @@ export function findDivergence(world: World, keys: Iterable<string>): string[] {
 }
 
 const NOTHING = "nothing";
-
-/** During an upgrade each replica evicts independently (docs/operations.md), so others may keep a value. */
-function wasEvictedIndependently(world: World, entry: Entry | undefined): boolean {
-  if (entry?.value === undefined) return false;
-  const held = new TextDecoder().decode(entry.value);
-  return world.evicted.of(entry.key).some(({ value, isIndependent }) => isIndependent && value === held);
-}
 
 /**
  * Identifies an entry by its version and origin. Deleted and expired entries count as absent, because no read

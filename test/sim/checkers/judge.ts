@@ -21,8 +21,6 @@ export interface Promises {
   readonly isLinearizable?: boolean;
   /** Whether even single-replica reads must see every acknowledged quorum write. @default false */
   readonly isReadOneCurrent?: boolean;
-  /** Whether shared counters must lose no increment. Only Paxos guarantees that. @default true */
-  readonly isSharedCounterExact?: boolean;
   /** How long after its expiry a value may still be read. @default 1000 */
   readonly expiryAllowanceMs?: number;
   /** The time that the cluster gets to stabilize after the faults stop. @default 60000 */
@@ -106,11 +104,10 @@ export function judge(world: World, promises: Promises): void {
     if (kind === "m" && isAtomic && (promises.isLinearizable ?? true) && checkChanges(key, bound))
       world.count(UNDECIDED);
     if (kind !== "n" && kind !== "o") continue;
-    const isExact = isAtomic && (kind === "o" || (promises.isSharedCounterExact ?? true));
     world.checkOrExcuse(
       "counter evicted",
       world.evicted.of(key).length > 0,
-      () => checkCounter(key, isExact ? bound : operations, isExact),
+      () => checkCounter(key, isAtomic ? bound : operations, isAtomic),
       () => checkCounter(key, operations, false),
     );
   }

@@ -11,8 +11,6 @@ const EXPIRY_ALLOWANCE_MS = 1_000;
 interface Eviction {
   readonly value: string;
   readonly atMs: number;
-  /** Whether some member ran an earlier release, in which case the other replicas were not notified. */
-  readonly isIndependent: boolean;
 }
 
 /** The values that stores have evicted for lack of memory, by key. */

@@ -42,7 +42,6 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "forgotten-counts": 3,
   "blind-bulk": 3,
   "packed-without-tags": 2,
-  "no-zone-groups": 3,
   "unforwarded-cutoffs": 4,
   "kept-async-writes": 2,
   "unchecked-loads": 3,

@@ -3,7 +3,6 @@
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { ClientCore } from "../../../src/client/core/client-core.ts";
-import { EXACT } from "../../../src/core/messages/capabilities.ts";
 import type { FollowReply } from "../../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../../src/core/messages/requests.ts";
 import { NodeCore } from "../../../src/core/node-core.ts";
@@ -139,25 +138,6 @@ class HastyFounder extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (input.kind !== "looked") return super.step(input, now);
     return super.step({ ...input, sights: input.sights.map((sight) => ({ ...sight, isWhole: true })) }, now);
-  }
-}
-
-/** A broken node that runs each retry as a new write, but only while some peer lacks Paxos support. */
-class NoPaxosRepeater extends WrappedNode {
-  readonly #withoutPaxos = new Set<string>();
-
-  override step(input: Input, now: Now): readonly Effect[] {
-    if (input.kind === "link" && input.isUp) {
-      const { member, capabilities = "all" } = input;
-      if (capabilities === "all" || capabilities.includes(EXACT)) this.#withoutPaxos.delete(member);
-      else this.#withoutPaxos.add(member);
-    }
-    if (input.kind !== "client" || this.#withoutPaxos.size === 0) return super.step(input, now);
-    const { request } = input;
-    if (request.kind !== "write" || request.attempt === 1) return super.step(input, now);
-    // Use a sequence number far above those that the client assigns.
-    const fresh = request.attempt * 1e6 + request.opSeq;
-    return super.step({ ...input, request: withoutOperationIds(request, fresh) }, now);
   }
 }
 
@@ -648,13 +628,6 @@ export const CONTROLS: readonly Control[] = [
     overrides: { createNode: createWith(EmptyCopier) },
     scenario: "ring-changes",
     catches: RING_CATCHES,
-  },
-  {
-    name: "no-paxos-repeats",
-    title: "the write engine without Paxos does not deduplicate retries",
-    overrides: { createNode: createWith(NoPaxosRepeater) },
-    scenario: "mixed-versions",
-    catches: ["applied once", "no acknowledged write lost", "linearizable"],
   },
   ...BUDGET_MUTANTS,
   ...COLLECTION_MUTANTS,

@@ -87,7 +87,7 @@ const FORGETFUL = { Store: withRules("retiredVersion", 0) };
 export const INVALIDATION_MUTANTS: readonly Control[] = [
   {
     name: "renewed-data",
-    title: "a derived value does not inherit its data version, as in release 0.5.0",
+    title: "a derived value does not inherit its data version",
     overrides: { Store: changingEntries((entry) => withDataVersion(entry, 0)) },
     ...BESIDE_WRITES,
   },
@@ -124,7 +124,7 @@ export const INVALIDATION_MUTANTS: readonly Control[] = [
   },
   {
     name: "widened-rules",
-    title: "a retired rule covers every tagged entry of its age, as in release 0.4.0",
+    title: "a retired rule covers every tagged entry of its age",
     overrides: { Store: WideningStore },
     scenario: "missed-invalidations",
     catches: [STAYS],

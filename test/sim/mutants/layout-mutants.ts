@@ -1,22 +1,13 @@
 // Mutants of zone groups, of the standby for a namesake, and of settling in bulk.
 
 import { supersedes } from "../../../src/core/membership/namesake.ts";
-import { ZONE_GROUPS } from "../../../src/core/messages/capabilities.ts";
 import { recordsOf } from "../../../src/core/messages/members.ts";
 import type { NodeCoreOptions } from "../../../src/core/options.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
 import { unpackEntries } from "../../../src/core/store/packed-records.ts";
-import { CAPABILITIES } from "../../../src/wire/handshake.ts";
 import type { NodePorts } from "../world/node-process.ts";
 import type { Control } from "./controls.ts";
 import { WrappedNode } from "./wrapped-node.ts";
-
-class WithoutZoneGroups extends WrappedNode {
-  override step(input: Input, now: Now): readonly Effect[] {
-    if (input.kind !== "link") return super.step(input, now);
-    return super.step({ ...input, capabilities: CAPABILITIES.filter((name) => name !== ZONE_GROUPS) }, now);
-  }
-}
 
 class NamesakeIgnorer extends WrappedNode {
   readonly #options: NodeCoreOptions;
@@ -59,13 +50,6 @@ export const LAYOUT_MUTANTS: readonly Control[] = [
       "applied once",
       "convergence",
     ],
-  },
-  {
-    name: "no-zone-groups",
-    title: "a small zone is not grouped with another",
-    overrides: { createNode: (...given) => new WithoutZoneGroups(...given) },
-    scenario: "uneven",
-    catches: ["separate zones"],
   },
   {
     name: "ignored-namesake",

@@ -1,4 +1,4 @@
-// Mutants of eviction and of /safez, most of which behave like release 0.2.0. `controls.ts` lists them.
+// Mutants of eviction and of /safez. `controls.ts` lists them.
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Slot } from "../../../src/base/ids.ts";

@@ -14,7 +14,7 @@ const NAME_LAG_MS_MAX = 3_000;
 export const formation: Scenario = {
   name: "formation",
   title:
-    "Nodes that are all told to join each other, by addresses or by one name, start in any order while some die, are cut off or of an earlier build, and once more after all died: never two clusters, and one in the end.",
+    "Nodes that are all told to join each other, by addresses or by one name, start in any order while some die or are cut off, and once more after all died: never two clusters, and one in the end.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
     const recover = seed % 2 === 0 ? "replaced" : "never";
@@ -65,9 +65,7 @@ function isUp(world: World, id: string): boolean {
 function start(world: World, { seeds, renames }: Plan, id: string, chance: Prng): void {
   if (isUp(world, id)) return;
   const name = renames ? `${chance.pick(["k", "m", "x"])}${world.nodes.size}${id}` : id;
-  const node = world.startNode(name, { isFounder: false, address: addressOf(id), seeds });
-  // Node a always runs the current build, because earlier builds cannot found a cluster together.
-  node.founds = id === "a" || chance.chance(0.8);
+  world.startNode(name, { isFounder: false, address: addressOf(id), seeds });
 }
 
 /** Returns the seed list: either all nodes' addresses, or one DNS name that lists them with some delay. */

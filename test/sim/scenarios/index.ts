@@ -20,7 +20,6 @@ import { INVALIDATION_SCENARIOS } from "./invalidation.ts";
 import { lateRetries } from "./late-retries.ts";
 import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
 import { cutOffWhileJoining, evictedWhileCopying, joinAndLeave, stoppedTwin, twin } from "./membership.ts";
-import { mixedVersions, recentVersions } from "./mixed-versions.ts";
 import { nearest } from "./nearest.ts";
 import { endlessLoad, oldSnapshots } from "./old-snapshots.ts";
 import { evictedOverwrite, overlap } from "./overlap.ts";
@@ -31,6 +30,7 @@ import { RECONNECT_SCENARIOS } from "./reconnects.ts";
 import { RECOVERY_SCENARIOS } from "./recovery.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
+import { rollingUpgrade } from "./rolling-upgrade.ts";
 import { asleep, sleep } from "./sleep.ts";
 import { slowRemovals, slowRounds } from "./slow-rounds.ts";
 import {
@@ -111,8 +111,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...RECOVERY_SCENARIOS,
   nearest,
   watch,
-  mixedVersions,
-  recentVersions,
+  rollingUpgrade,
   clockOffset,
   clockOfPair,
   swarm,

@@ -10,7 +10,6 @@ import { Violation } from "../checkers/violation.ts";
 import type { Scenario } from "../runner/run-seed.ts";
 import type { Operation } from "../world/client-adapter.ts";
 import { prngFor } from "../world/randomness.ts";
-import { RELEASE_0_8, RELEASE_0_9 } from "../world/releases.ts";
 
 /** One slot needs several pulls, and the others share one. */
 const TAGS = ["large", "large", "large", "small", "other"];
@@ -24,14 +23,11 @@ const CHANGED = Array.from(
 export const oldSnapshots: Scenario = {
   name: "old-snapshots",
   title:
-    "A node restarts from a snapshot that lacks writes, deletes, evictions, expiries and invalidations, at times beside 0.8.0 or 0.9.0: it copies only what has changed, and keeps nothing stale.",
+    "A node restarts from a snapshot that lacks writes, deletes, evictions, expiries and invalidations: it copies only what has changed, and keeps nothing stale.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
     const tombstones = chance.chance(0.5) && { tombstoneShare: 0 };
     const world = make({ snapshotEveryMs: 1_500, hasNearReaders: false, ...tombstones });
-    const isMixed = seed % 3 === 0;
-    const previous = seed % 2 === 0 ? RELEASE_0_8 : RELEASE_0_9;
-    world.release = isMixed ? previous : undefined;
     world.bootCluster(chance.pick([3, 3, 4, 5])!);
     const client = world.startClient("c1");
     callAll(
@@ -72,14 +68,13 @@ export const oldSnapshots: Scenario = {
       change();
       // A ring of three removes a stopped node after five seconds, which then returns by a pre-copy.
       world.run(chance.pick([20, 1_000, 8_000])!);
-      node.release = isMixed && chance.chance(0.2) ? previous : undefined;
       resent = 0;
       world.restart(node.id);
       world.awaitSettled(`${node.id} to be back`, 60_000);
       if (!world.runUntil(() => findDivergence(world, CHANGED).length === 0, 5_000))
         throw new Violation("convergence", findDivergence(world, CHANGED).join("\n"));
       // The load that fills the stores can more than double a slot, which is then sent whole.
-      if (resent > 0 && !isMixed && !world.isFull)
+      if (resent > 0 && !world.isFull)
         throw new Violation("only changes are copied", `${resent} unchanged entries were sent`);
     }
     invalidators.stop();

@@ -5,11 +5,10 @@
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Message, Path } from "../../../src/core/messages/message.ts";
+import { isInProtocol } from "../../../src/core/messages/protocol.ts";
 import type { ClusterStanding } from "../../../src/core/state-machine.ts";
-import { ONE_LINK } from "../../../src/wire/handshake.ts";
 import type { Connection, Connections, Endpoint, SideIndex } from "./connections.ts";
 import type { EventQueue } from "./event-queue.ts";
-import { downgraded, isCarried } from "./releases.ts";
 
 const WAITING_MAX = 1000;
 const WAITING_MS_MAX = 2000;
@@ -56,17 +55,9 @@ export interface ChannelsParts {
   /** Runs `work` now or, if the process is paused, when it resumes. */
   accept(work: () => void): void;
   /** Reports that a connection to the member has opened on this path, or that the last one has closed. */
-  news(
-    member: MemberId,
-    path: "peer" | "gossip",
-    isUp: boolean,
-    capabilities?: readonly string[],
-    peer?: Peer,
-  ): void;
+  news(member: MemberId, path: "peer" | "gossip", isUp: boolean, protocol?: number, peer?: Peer): void;
   /** A dial to the member was refused. */
   refused(member: MemberId): void;
-  /** A message was not sent, because the link to the member lacks its capability. */
-  unsupported(member: MemberId, message: Message): void;
 }
 
 /** The outgoing connections and send queues of one node process. A restart discards them. */
@@ -119,7 +110,7 @@ export class Channels {
     this.#peers.set(connection.id, peer);
     channel.links.push(connection);
     channel.openedMs = this.#parts.queue.nowMs;
-    this.#parts.news(peer.id, path, true, connection.capabilities, peer);
+    this.#parts.news(peer.id, path, true, connection.protocol, peer);
     this.#flush(channel);
   }
 
@@ -208,8 +199,7 @@ export class Channels {
   #sharedChannel(destination: Destination): Channel | undefined {
     if (destination.path !== "gossip" || this.#channel(destination).links.length > 0) return undefined;
     const data = this.#channel({ ...destination, path: "peer" });
-    const link = data.links.at(-1);
-    return link !== undefined && link.capabilities?.includes(ONE_LINK) !== false ? data : undefined;
+    return data.links.length > 0 ? data : undefined;
   }
 
   #dialSoon(channel: Channel): void {
@@ -275,24 +265,14 @@ export class Channels {
   #flush(channel: Channel): void {
     const link = channel.links.at(-1);
     this.#dropOld(channel);
-    const messages = channel.waiting.splice(0).map(({ message }) => message);
+    const waiting = channel.waiting.splice(0).map(({ message }) => message);
+    // The member may have been rolled back since these were queued.
+    const messages = waiting.filter((message) => link !== undefined && isInProtocol(message, link.protocol));
     if (link !== undefined && messages.length > 0) this.#sendOn(link, messages);
   }
 
-  /** Sends what the link's capabilities allow, downgraded where necessary. */
   #sendOn(link: Connection, messages: readonly Message[]): void {
-    const { connections, unsupported } = this.#parts;
-    const { capabilities } = link;
-    if (capabilities === undefined) {
-      connections.send(link, this.#sideOf(link), messages);
-      return;
-    }
-    const carried: Message[] = [];
-    for (const message of messages) {
-      if (isCarried(capabilities, message)) carried.push(downgraded(capabilities, message));
-      else unsupported(this.#peers.get(link.id)!.id, message);
-    }
-    if (carried.length > 0) connections.send(link, this.#sideOf(link), carried);
+    this.#parts.connections.send(link, this.#sideOf(link), messages);
   }
 
   #dropOld(channel: Channel): void {

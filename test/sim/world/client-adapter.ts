@@ -157,8 +157,7 @@ export type ClientInput =
       readonly kind: "link";
       readonly address: string;
       readonly isUp: boolean;
-      /** The negotiated capabilities, if the node runs an earlier release. */
-      readonly capabilities?: readonly string[];
+      readonly protocol?: number;
     }
   | { readonly kind: "progress"; readonly address: string }
   | {

@@ -246,8 +246,7 @@ export class ClientProcess implements Endpoint {
               return;
             }
             this.#links.set(address, connection);
-            const { capabilities } = connection;
-            this.#step({ kind: "link", address, isUp: true, ...(capabilities && { capabilities }) });
+            this.#step({ kind: "link", address, isUp: true, protocol: connection.protocol });
           });
         },
         onFailure: () => {

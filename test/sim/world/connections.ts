@@ -6,15 +6,16 @@
 // address.
 
 import type { Message, Path } from "../../../src/core/messages/message.ts";
+import { isInProtocol, PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import { PROGRESS_MS } from "../../../src/core/shared/failover-timing.ts";
 import type { NodeIdentity } from "../../../src/core/state-machine.ts";
 import { LateDeliveries } from "../checkers/late-deliveries.ts";
+import { Violation } from "../checkers/violation.ts";
 import type { CheckedCodec, Frame, Role } from "./codec.ts";
 import type { TraceDigest } from "./digest.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Network } from "./network.ts";
 import type { ChargedProcess, Processors } from "./processors.ts";
-import { checkDecodable, type Release, sharedCapabilities } from "./releases.ts";
 
 /** A process at one end of connections. */
 export interface Endpoint extends ChargedProcess {
@@ -23,8 +24,8 @@ export interface Endpoint extends ChargedProcess {
   /** A node's member ID, or a client's name. Two hosts may claim the same member ID. */
   readonly id: string;
   readonly role: Role;
-  /** The earlier release that it runs. @default the current build */
-  readonly release?: Release | undefined;
+  /** The highest protocol that it announces. @default that of this build */
+  readonly protocol?: number;
   /** Number of the process on this host: changes with every start. */
   readonly epoch: number;
   readonly isRunning: boolean;
@@ -56,7 +57,6 @@ export type DialFailure = "refused" | "timeout" | "mismatch";
 interface Side {
   readonly endpoint: Endpoint;
   readonly epoch: number;
-  readonly release: Release | undefined;
   isOpen: boolean;
   /** The earliest time at which this side's next frame may arrive, so that frames stay in order. */
   arrivesAfterMs: number;
@@ -70,8 +70,8 @@ export interface Connection {
   readonly id: number;
   readonly path: Path;
   readonly sides: readonly [Side, Side];
-  /** What the handshake negotiated; `undefined` if both sides run the current build. */
-  readonly capabilities: readonly string[] | undefined;
+  /** What the handshake negotiated. */
+  readonly protocol: number;
   /** The acceptor's cluster ID at the handshake. */
   readonly clusterId: string;
 }
@@ -237,8 +237,11 @@ export class Connections {
   send(connection: Connection, from: SideIndex, messages: readonly Message[]): void {
     const side = connection.sides[from];
     if (!side.isOpen) return;
-    const { release } = connection.sides[from === 0 ? 1 : 0];
-    if (release !== undefined) checkDecodable(release, messages, this.#hosts(connection, from).join(" to "));
+    const added = messages.find((message) => !isInProtocol(message, connection.protocol));
+    if (added !== undefined) {
+      const text = `${this.#hosts(connection, from).join(" to ")}: "${added.kind}" in protocol ${connection.protocol}`;
+      throw new Violation("no message of a later protocol", text);
+    }
     const frame = this.#codec.encode(messages, connection.path, side.endpoint.role);
     if (this.maybeHold !== undefined) {
       const [source, target] = this.#hosts(connection, from);
@@ -281,7 +284,7 @@ export class Connections {
       id: this.#nextId++,
       path,
       sides: [newSide(dialler), newSide(acceptor)],
-      capabilities: sharedCapabilities(dialler.release, acceptor.release),
+      protocol: Math.min(dialler.protocol ?? PROTOCOL_MAX, acceptor.protocol ?? PROTOCOL_MAX),
       clusterId: acceptor.clusterId,
     };
     for (const { endpoint } of connection.sides) {
@@ -451,7 +454,6 @@ function newSide(endpoint: Endpoint): Side {
   return {
     endpoint,
     epoch: endpoint.epoch,
-    release: endpoint.release,
     isOpen: false,
     arrivesAfterMs: 0,
     held: [],

@@ -6,9 +6,9 @@ import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
-import { MERGE, TOPOLOGY_NEWS } from "../../../src/core/messages/capabilities.ts";
 import { type GossipMessage, isGossip } from "../../../src/core/messages/members.ts";
 import type { Message, PeerMessage } from "../../../src/core/messages/message.ts";
+import { PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import type { NodeCore } from "../../../src/core/node-core.ts";
@@ -36,7 +36,6 @@ import type { Connection, Connections, Endpoint, SideIndex } from "./connections
 import type { EventQueue } from "./event-queue.ts";
 import { ProcessLoop } from "./process.ts";
 import { prngFor } from "./randomness.ts";
-import { downgraded, type Release, supports } from "./releases.ts";
 import { load, type Snapshot, SnapshotWriting } from "./snapshots.ts";
 
 /** A NodeCore, or something that stands in for it. */
@@ -121,10 +120,8 @@ export class NodeProcess implements Endpoint {
   hasLeft = false;
   /** Whether the last process shut down gracefully and notified the other nodes. */
   hasStopped = false;
-  /** Whether the node takes part in founding a cluster. Earlier builds only wait to join one. */
-  founds = true;
-  /** The earlier release that it runs; `undefined` for the current build. Set only while it is stopped. */
-  release: Release | undefined;
+  /** The highest protocol that it announces. Lower it while it is stopped to imitate the previous release. */
+  protocol = PROTOCOL_MAX;
   /** The node's snapshot files, oldest first. They survive a crash. */
   readonly disk: Snapshot[] = [];
   /** The ID of the node's current ring; "" if it has none. */
@@ -502,11 +499,8 @@ export class NodeProcess implements Endpoint {
         this.#askers.get(client)?.(message);
         add(`client ${client}`, message, (messages) => this.#reply(client, messages));
       } else if (effect.kind === "publish") {
-        for (const [client, { connection }] of this.#clients) {
-          const update =
-            connection.capabilities?.includes(TOPOLOGY_NEWS) === false ? effect.topology : effect.update;
-          add(`client ${client}`, update, (messages) => this.#reply(client, messages));
-        }
+        for (const client of this.#clients.keys())
+          add(`client ${client}`, effect.update, (messages) => this.#reply(client, messages));
       } else if (effect.kind === "event") {
         if (effect.event.type === "ringChanged") this.ringId = effect.event.ringId;
         if (effect.event.type === "settled") this.#recordStop(undefined);
@@ -531,10 +525,7 @@ export class NodeProcess implements Endpoint {
   #reply(client: ClientHandle, messages: readonly Message[]): void {
     const entry = this.#clients.get(client);
     if (entry === undefined) return;
-    const { capabilities } = entry.connection;
-    const sent =
-      capabilities === undefined ? messages : messages.map((each) => downgraded(capabilities, each));
-    this.#env.connections.send(entry.connection, entry.side, sent);
+    this.#env.connections.send(entry.connection, entry.side, messages);
   }
 
   #closeClients(): void {
@@ -553,24 +544,11 @@ export class NodeProcess implements Endpoint {
       connections,
       prng: this.#prng,
       accept: (work) => this.loop.accept(work),
-      news: (member, path, isUp, capabilities, peer) => {
+      news: (member, path, isUp, protocol, peer) => {
         const clusterAgeMs = peer?.clusterId === this.clusterId ? peer.standing?.ageMs : undefined;
-        this.#step({ kind: "link", member, path, isUp, clusterAgeMs, ...(capabilities && { capabilities }) });
+        this.#step({ kind: "link", member, path, isUp, clusterAgeMs, ...(protocol && { protocol }) });
       },
       refused: (member) => this.#step({ kind: "refused", member }),
-      unsupported: (member, message) => this.#sendBack(member, message),
-    });
-  }
-
-  /** As in server/links/peer-links.ts: a forward that the member does not support fails as not applied. */
-  #sendBack(from: MemberId, message: Message): void {
-    if (message.kind !== "forward") return;
-    const { epoch } = this;
-    const failure = { code: "ERR_UNREACHABLE", message: `Node ${from} is older`, applied: "no" } as const;
-    const reply = { kind: "failed", id: message.request.id, ...failure, elsewhere: true } as const;
-    const input = { kind: "peer", from, message: { kind: "forwarded", id: message.id, reply } } as const;
-    this.#env.queue.after(0, () => {
-      if (this.epoch === epoch && this.isRunning) this.loop.accept(() => this.#step(input));
     });
   }
 
@@ -593,7 +571,7 @@ export class NodeProcess implements Endpoint {
         at: each,
         met: [] as NodeIdentity[],
         hasSelf: false,
-        isWhole: this.founds,
+        isWhole: true,
         listed,
         isCombined: false,
       };
@@ -618,7 +596,7 @@ export class NodeProcess implements Endpoint {
           else if (isSelf) sight.hasSelf = true;
           else sight.met.push(who);
           const answer = who !== undefined && !isRejected ? "node" : isRefused ? "refused" : "silent";
-          if (this.founds) sight.listed = [...(sight.listed ?? []), { address, answer }];
+          sight.listed = [...(sight.listed ?? []), { address, answer }];
           ended();
         });
       }
@@ -631,10 +609,10 @@ export class NodeProcess implements Endpoint {
 
   introduce(): NodeIdentity {
     const generation = this.#core?.linkGeneration ?? this.#generation;
-    const { id, address, clusterId, founds } = this;
+    const { id, address, clusterId } = this;
     const isWarm = this.#core?.isWarm === true;
-    const standing = supports(this.release, MERGE) ? this.#core?.standing?.(this.loop.now) : undefined;
-    return { id, generation, address, clusterId, founds, isWarm, standing };
+    const standing = this.#core?.standing?.(this.loop.now);
+    return { id, generation, address, clusterId, founds: true, isWarm, standing };
   }
 
   called(by: NodeIdentity): void {

@@ -19,16 +19,13 @@ export interface StoreObserver {
   readonly watch: StoreWatch;
 
   evicted(key: string, value: string): void;
-  /** Reports that anti-entropy dropped a value, because another replica lacks it and may have evicted it. */
-  discarded(key: string, value: string): void;
 }
 
 export class ObservedStore extends SegmentStore {
   /** The hash of the key that is being removed because of another replica, if any. */
   readonly #told: { hash: number | undefined };
-  readonly #discarded: StoreObserver["discarded"];
 
-  constructor(options: SegmentStoreOptions, hashes: Hashes, { watch, evicted, discarded }: StoreObserver) {
+  constructor(options: SegmentStoreOptions, hashes: Hashes, { watch, evicted }: StoreObserver) {
     const told: { hash: number | undefined } = { hash: undefined };
     const decoder = new TextDecoder();
     const held = new Map<string, { readonly text: string; readonly isBound: boolean }>();
@@ -56,7 +53,6 @@ export class ObservedStore extends SegmentStore {
     };
     super(options, hashes, watchBoth(watch, onlooker));
     this.#told = told;
-    this.#discarded = discarded;
   }
 
   override applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult {
@@ -64,8 +60,6 @@ export class ObservedStore extends SegmentStore {
   }
 
   override discard(slot: Slot, key: string): void {
-    const entry = isFiller(key) ? undefined : this.peek(slot, key);
-    if (entry?.value !== undefined) this.#discarded(key, new TextDecoder().decode(bareValue(entry).value));
     this.#whileTold(this.hashOf(key), () => super.discard(slot, key));
   }
 

@@ -34,7 +34,7 @@ export type Delay = () => number;
 
 export class DelayedKeyspace implements Keyspace {
   readonly isPrivateView = false;
-  readonly view = { ring: {}, allSupport: () => true, lacking: () => [] };
+  readonly view = { ring: {}, allSpeak: () => true, lacking: () => [] };
   /** How many reads and writes went to other nodes. */
   readonly rounds = { reads: 0, writes: 0 };
   /** This node answers reads of these keys at once. */

@@ -7,8 +7,8 @@ import "../../support/invariants.ts";
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { listenToMarks } from "../../../src/base/marks.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
-import { PURGES } from "../../../src/core/messages/capabilities.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
+import { PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import type { NodeCoreInput } from "../../../src/core/options.ts";
@@ -42,7 +42,6 @@ import { CALM, type Heal, Network, type NetworkProfile } from "./network.ts";
 import { type NodeEnvironment, type NodeFactory, type NodeObserver, NodeProcess } from "./node-process.ts";
 import { ObservedStore } from "./observed-store.ts";
 import { prngFor } from "./randomness.ts";
-import { type Release, supports } from "./releases.ts";
 import { createCoreClient, createCoreNode, WIRE_CODEC } from "./subjects.ts";
 
 /** The parameters for creating a simulated client. */
@@ -127,8 +126,8 @@ export class World implements NodeObserver {
   onEvent: (node: NodeProcess, event: NodeEvent) => void = () => {};
   /** Called for every message that a core addresses to another node. */
   onSent: (message: Message) => void = () => {};
-  /** The release that new nodes start on; `undefined` for the current build. */
-  release: Release | undefined;
+  /** The highest protocol that new nodes announce. */
+  protocol = PROTOCOL_MAX;
   /** Simulated DNS: for each `name:port`, a function that returns its answer to a host. */
   readonly names = new Map<string, (host: string) => readonly string[]>();
   /** When a network cut that involves each host last began or ended (virtual ms). */
@@ -220,7 +219,7 @@ export class World implements NodeObserver {
   ): NodeProcess {
     const { isFounder = this.nodes.size === 0, ...overrides } = input;
     const node = this.nodes.get(id) ?? new NodeProcess(id, this.#env);
-    if (!this.nodes.has(id)) node.release = this.release;
+    if (!this.nodes.has(id)) node.protocol = this.protocol;
     this.nodes.set(id, node);
     const others = [...this.nodes.values()].filter((each) => each !== node && each.address !== "");
     node.start({
@@ -230,7 +229,7 @@ export class World implements NodeObserver {
       clusterId: isFounder ? `cluster-${this.seed}-${this.nowMs}` : "",
       ...overrides,
     });
-    this.trace("world", () => `start ${id} at ${node.address} ${node.release?.name ?? ""}`.trimEnd());
+    this.trace("world", () => `start ${id} at ${node.address}, protocol ${node.protocol}`);
     return node;
   }
 
@@ -507,11 +506,6 @@ export class World implements NodeObserver {
     return [...this.nodes.values()].filter(({ isRunning }) => isRunning);
   }
 
-  /** Whether a member, running or not, is of a release that tells nobody what it evicts. */
-  get evictsIndependently(): boolean {
-    return [...this.nodes.values()].some(({ release, hasLeft }) => !supports(release, PURGES) && !hasLeft);
-  }
-
   get statuses(): NodeStatus[] {
     return this.running.map((node) => node.status!);
   }
@@ -630,20 +624,13 @@ export class World implements NodeObserver {
     const segmentBytes = bytesMax < 64 * 1024 ? 512 : this.isFull ? 2048 : 4096;
     const evicted = (key: string, value: string) => {
       this.trace(node.host, () => `evicts ${key}`);
-      this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: this.evictsIndependently });
+      this.evicted.add(key, { value, atMs: this.nowMs });
       this.count("sim: checked keys evicted");
       this.#fullLoad?.evicted(node, key);
-    };
-    // During an upgrade, old nodes log no evictions, so replicas cannot tell a missed write from an eviction.
-    const discarded = (key: string, value: string) => {
-      if (!this.isFull || !this.evictsIndependently) return;
-      this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: true });
-      this.count("sim: checked keys discarded during an upgrade");
     };
     return new Store({ bytesMax, segmentBytes, tombstoneShare, eviction: this.eviction }, hashes, {
       watch,
       evicted,
-      discarded,
     });
   }
 

@@ -10,8 +10,8 @@ import { SlotStates } from "../../../src/core/cluster/slot-states.ts";
 import { OtherSlotHolders } from "../../../src/core/eviction/other-slot-holders.ts";
 import { PurgeHistory } from "../../../src/core/eviction/purge-history.ts";
 import { PurgeLog } from "../../../src/core/eviction/purge-log.ts";
-import { PURGES } from "../../../src/core/messages/capabilities.ts";
 import type { PeerMessage } from "../../../src/core/messages/message.ts";
+import { PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../../src/core/options.ts";
@@ -64,18 +64,12 @@ export function entry(over: Partial<Entry> = {}): Entry {
 export interface FixtureOptions {
   readonly self?: MemberId;
   readonly replicas?: number;
-  /**
-   * Whether all members support Paxos. False only while a 0.1.0 node is in the ring.
-   *
-   * @default true
-   */
-  readonly hasPaxos?: boolean;
 }
 
 export function makeFixture(
   hashes: Hashes,
   members: readonly string[] = ["a", "b", "c"],
-  { self = SELF, replicas = 3, hasPaxos = true }: FixtureOptions = {},
+  { self = SELF, replicas = 3 }: FixtureOptions = {},
 ) {
   const ringMembers = members.map((id) => ({ id: id as MemberId, weight: 1, zone: "" }));
   const ring = Ring.build(ringMembers, ringParameters(replicas), hashes);
@@ -87,19 +81,15 @@ export function makeFixture(
     isTimeKnown: true,
     /** The time at which the whole cluster restarted from snapshots, if it did. */
     restartedMs: undefined as number | undefined,
-    /** Whether all members support Paxos, and every other capability except purge logs. */
-    hasPaxos,
-    /** Whether all members keep a log of the keys that they have evicted. */
-    hasPurgeLogs: false,
+    /** The protocol of every other member. */
+    protocol: PROTOCOL_MAX,
     /** Whether the unreachable members may still run. */
     mayBeBypassed: false,
     ended: [] as readonly string[],
-    /** The members that have not announced support for a required feature. */
-    lacking: [] as readonly MemberId[],
     newcomers: [] as readonly MemberId[],
     previousRing: undefined as Ring | undefined,
     /** How far the peers' monotonic clocks are ahead; `undefined` if unknown. Paxos requires this offset. */
-    peersAheadMs: (hasPaxos ? 0 : undefined) as number | undefined,
+    peersAheadMs: 0 as number | undefined,
   };
   const view: ClusterView = {
     self,
@@ -116,7 +106,6 @@ export function makeFixture(
     mayBeBypassed: () => change.mayBeBypassed,
     hasEnded: (member) => change.ended.includes(member),
     plannedRing: undefined,
-    can: () => true,
     get previousRing() {
       return change.previousRing;
     },
@@ -128,8 +117,9 @@ export function makeFixture(
     isCondemned: () => false,
     isLoadingLate: () => false,
     hasLeft: (member) => left.has(member),
-    lacking: () => change.lacking,
-    allSupport: (capability) => (capability === PURGES ? change.hasPurgeLogs : change.hasPaxos),
+    speaks: (member, protocol) => member === self || change.protocol >= protocol,
+    allSpeak: (protocol) => change.protocol >= protocol,
+    lacking: (protocol) => ringMembers.map(({ id }) => id).filter((id) => !view.speaks(id, protocol)),
     toPeerMono: (_member, monoMs) => (change.peersAheadMs === undefined ? 0 : monoMs + change.peersAheadMs),
   };
   const store = new SegmentStore({ bytesMax: 64 * 1024 * 1024 }, hashes);

@@ -155,11 +155,7 @@ export class Trio {
     const members = [...this.nodes.keys()];
     const { ring } = this.a;
     const replicas = ring.preferenceList(slotOfKey("k")).length;
-    const { hasPaxos } = this.a.change;
-    this.nodes.set(
-      member,
-      makeFixture(this.#hashes, members, { replicas, hasPaxos, self: member as MemberId }),
-    );
+    this.nodes.set(member, makeFixture(this.#hashes, members, { replicas, self: member as MemberId }));
     this.coordinator.memberRestarted(member as MemberId, this.now);
     this.deliver();
   }

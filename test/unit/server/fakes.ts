@@ -57,7 +57,7 @@ export class ScriptedCore implements NodeMachine {
     mayBeBypassed: () => false,
     hasEnded: () => false,
     plannedRing: undefined,
-    can: () => true,
+    speaks: () => true,
     isSettled: true,
     newcomers: () => [],
     isMember: () => true,
@@ -65,7 +65,7 @@ export class ScriptedCore implements NodeMachine {
     isLoadingLate: () => false,
     hasLeft: () => false,
     lacking: () => [],
-    allSupport: () => true,
+    allSpeak: () => true,
     toPeerMono: () => 0,
   };
 

@@ -18,10 +18,11 @@
 import type { Prng } from "../../../base/hashing/prng.ts";
 import { compareIds } from "../../../base/ids.ts";
 import { interned } from "../../../base/text/string-interning.ts";
+import { PROTOCOL_MAX } from "../../../core/messages/protocol.ts";
 import type { Pong } from "../../../core/messages/replies.ts";
 import { HEARTBEAT_MS, RECONNECT_SILENCE_MS } from "../../../core/shared/failover-timing.ts";
 import type { Now } from "../../../core/state-machine.ts";
-import type { ClientEffect } from "../contract/state-machine-types.ts";
+import type { ClientEffect, ClientInput } from "../contract/state-machine-types.ts";
 import type { ClientTiming } from "../contract/timeouts-and-limits.ts";
 import type { LinkFailure } from "./dial-state.ts";
 import { NodeLink } from "./node-link.ts";
@@ -180,7 +181,8 @@ export class ConnectionPool {
   }
 
   /** Handles a successful dial by sending a first heartbeat. The link carries calls once that is answered. */
-  opened(address: string, capabilities: NodeLink["capabilities"], now: Now, out: ClientEffect[]): void {
+  opened(input: Extract<ClientInput, { kind: "link" }>, now: Now, out: ClientEffect[]): void {
+    const { address, protocol = PROTOCOL_MAX, acceptsDirect = true } = input;
     const link = this.#links.get(address);
     if (link?.phase !== "dialling") {
       // The dial was given up meanwhile, so close the connection.
@@ -188,7 +190,8 @@ export class ConnectionPool {
       return;
     }
     link.phase = "greeting";
-    link.capabilities = capabilities;
+    link.protocol = protocol;
+    link.acceptsDirect = acceptsDirect;
     this.#sendFirstPing(link, now, out);
   }
 

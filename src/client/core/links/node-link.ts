@@ -3,6 +3,7 @@
 
 import type { RingId } from "../../../base/ids.ts";
 import { NO_LANE } from "../../../core/cluster/version-lanes.ts";
+import { PROTOCOL_MIN } from "../../../core/messages/protocol.ts";
 import type { ClientTiming } from "../contract/timeouts-and-limits.ts";
 import { type Arrival, type Charge, LinkLoad } from "../flow-control/link-load.ts";
 import { DialState } from "./dial-state.ts";
@@ -23,8 +24,10 @@ export class NodeLink {
   readonly health: LinkHealth;
   readonly #timing: ClientTiming;
   phase: LinkPhase = "unused";
-  /** The capabilities that the node announced when the connection opened. */
-  capabilities: readonly string[] | "all" = [];
+  /** The protocol of the latest connection. */
+  protocol = PROTOCOL_MIN;
+  /** Whether the node accepts fast-path writes. It does not if it checks each write against a quota. */
+  acceptsDirect = false;
 
   /** Set while a topology update from this node could not be applied: its ring ID and arrival time. */
   mismatch: { readonly ringId: RingId; readonly sinceMs: number } | undefined;
@@ -57,8 +60,9 @@ export class NodeLink {
     this.clock.reset();
   }
 
-  can(capability: string | undefined): boolean {
-    return capability === undefined || this.capabilities === "all" || this.capabilities.includes(capability);
+  /** Whether the node spoke the protocol when it last connected. False until it has connected. */
+  speaks(protocol: number): boolean {
+    return this.protocol >= protocol;
   }
 
   sent(charge: Charge, nowMs: number): void {

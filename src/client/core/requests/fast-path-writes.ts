@@ -30,7 +30,6 @@ import { filledArray } from "../../../base/structures/filled-array.ts";
 import type { IdTable } from "../../../base/structures/id-table.ts";
 import { majorityOf } from "../../../core/cluster/cluster-view.ts";
 import { NO_LANE } from "../../../core/cluster/version-lanes.ts";
-import { DIRECT } from "../../../core/messages/capabilities.ts";
 import { LACKING_MAX } from "../../../core/messages/limits.ts";
 import type { ReplicateReply } from "../../../core/messages/replicas.ts";
 import type { Failure, Pong } from "../../../core/messages/replies.ts";
@@ -202,7 +201,7 @@ export class FastPathWrites {
       const id = list[index]!;
       const member = view.member(id);
       const link = member === undefined ? undefined : table.get(member.address);
-      if (link?.phase !== "up" || !link.health.isResponsive || !link.can(DIRECT)) return undefined;
+      if (link?.phase !== "up" || !link.health.isResponsive || !link.acceptsDirect) return undefined;
       // A replica that is still copying stores the write, but the quorum must do without it. A first replica
       // that has just restarted is slow, and a coordinator waits only briefly for it.
       const isCopying = member?.ringState === "warming" && member.liveness === "alive";

@@ -26,7 +26,7 @@ describe("ClusterMap", async () => {
     mayBeBypassed: () => false,
     hasEnded: () => false,
     plannedRing: undefined,
-    can: () => true,
+    speaks: () => true,
     isMember: () => true,
     isCondemned: () => false,
     isLoadingLate: () => false,
@@ -34,7 +34,7 @@ describe("ClusterMap", async () => {
     isSettled: true,
     newcomers: () => [],
     lacking: () => [],
-    allSupport: () => true,
+    allSpeak: () => true,
     toPeerMono: () => 0,
   };
   const slotsShown = (map: ClusterMap): number =>
