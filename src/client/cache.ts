@@ -34,7 +34,7 @@ import { CallContext } from "./calls/call-context.ts";
 import { type CacheStats, ClientStats } from "./calls/client-stats.ts";
 import { type ClusterTopology, topologyOf } from "./calls/cluster-topology.ts";
 import { traceCalls } from "./calls/diagnostics.ts";
-import { collectionMetadata } from "./calls/encode-with-metadata.ts";
+import { creationMetadata } from "./calls/encode-with-metadata.ts";
 import { resolveKeep } from "./calls/keep-options.ts";
 import { PerKeyWaitQueues } from "./calls/per-key-wait-queues.ts";
 import { ping } from "./calls/ping.ts";
@@ -689,7 +689,7 @@ export class Cache<V = unknown> {
     return new CollectionKey(kind, {
       key: name,
       ttlMs: keep.ttlMs,
-      metadata: collectionMetadata(keep, this.#driver.hashes),
+      metadata: creationMetadata(keep, this.#driver.hashes),
       // A selection that is larger than any collection would not fit into a frame.
       read: (select, given) => this.#reads.read(key, select.length > bytesMax() ? "value" : select, given),
       wallMs: this.#driver.wallMs,

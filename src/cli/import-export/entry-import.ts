@@ -78,7 +78,7 @@ function inOrderOfKey(store: Store): Store {
 
 async function storeEntry({ cache, redis }: ImportTarget, entry: LineEntry): Promise<LineOutcome["kind"]> {
   if (isLockEntry(entry)) return "lock";
-  const { key, value, expiresAt, tags, pinned } = entry;
+  const { key, value, expiresAt, tags, pinned, evictLast } = entry;
   const ttl = expiresAt === undefined ? undefined : Math.ceil(expiresAt - wallMs());
   if (ttl !== undefined && ttl <= 0) return "expired";
   if (entry.database !== undefined) {
@@ -90,6 +90,7 @@ async function storeEntry({ cache, redis }: ImportTarget, entry: LineEntry): Pro
     ...(ttl === undefined ? {} : { ttl }),
     ...(tags === undefined ? {} : { tags }),
     pinned,
+    evictLast,
   });
   return "stored";
 }

@@ -35,7 +35,7 @@ const CONTENT_NAMES = ["value", "bytes", "packed", ...COLLECTION_KINDS] as const
 /** The fields that an import recognizes. `found` and `version` let it read `ringhold get --json` output. */
 const KNOWN_NAMES: ReadonlySet<string> = new Set([
   ...CONTENT_NAMES,
-  ...["key", "packedFormat", "tags", "pinned", "found", "version"],
+  ...["key", "packedFormat", "tags", "pinned", "evictLast", "found", "version"],
 ]);
 
 /** A cache entry as read from, or written to, one line of an export file. */
@@ -48,15 +48,18 @@ export interface LineEntry {
   readonly expiresAt?: number | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly pinned?: boolean | undefined;
+  readonly evictLast?: boolean | undefined;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Formats the entry as one line of JSON, escaping every character that could be read as a line break. */
-export function lineOf({ key, database, value, expiresAt, tags, pinned }: LineEntry): string {
+export function lineOf({ key, database, value, expiresAt, tags, pinned, evictLast }: LineEntry): string {
   const until = expiresAt === undefined ? undefined : new Date(expiresAt).toISOString();
   const name = database === undefined ? { key } : { database, redisKey: key };
-  return escapeControls(JSON.stringify({ ...name, ...contentOf(value), expiresAt: until, tags, pinned }));
+  return escapeControls(
+    JSON.stringify({ ...name, ...contentOf(value), expiresAt: until, tags, pinned, evictLast }),
+  );
 }
 
 function contentOf(value: unknown): object {
@@ -135,18 +138,22 @@ function redisEntryIn({ redisKey, database = 0, ...others }: Fields, options: Ex
 function entryIn(fields: Fields, options: ExpiryOptions): LineEntry {
   const { key } = fields;
   const tags = fields.tags ?? undefined;
-  const pinned = fields.pinned ?? undefined;
   if (typeof key !== "string" || key === "") throw new Error('"key" must be a non-empty string');
   if (tags !== undefined && !(Array.isArray(tags) && tags.every((tag) => typeof tag === "string")))
     throw new Error('"tags" must be an array of strings');
-  if (pinned !== undefined && typeof pinned !== "boolean")
-    throw new Error('"pinned" is neither true nor false');
+  const [pinned, evictLast] = [flagIn(fields, "pinned"), flagIn(fields, "evictLast")];
   const value = valueIn(fields);
   const others = Object.entries(fields).filter(([name]) => !KNOWN_NAMES.has(name));
   const lifetimes = others.filter(([name]) => isLifetimeField(name));
   const expiresAt = expiryOf(lifetimes, options);
   for (const [name] of others) if (!isLifetimeField(name)) options.onNote?.(`${shown(name)} is ignored`);
-  return { key, value, expiresAt, tags: tags as string[] | undefined, pinned };
+  return { key, value, expiresAt, tags: tags as string[] | undefined, pinned, evictLast };
+}
+
+function flagIn(fields: Fields, name: string): boolean | undefined {
+  const flag = fields[name] ?? undefined;
+  if (flag !== undefined && typeof flag !== "boolean") throw new Error(`"${name}" is neither true nor false`);
+  return flag;
 }
 
 function valueIn(fields: Fields): unknown {

@@ -80,6 +80,12 @@ export interface KeepOptions {
    */
   readonly pinned?: boolean | undefined;
   /**
+   * For data that cannot be loaded again: a full node evicts other entries first, until such entries take three
+   * quarters of what it may evict. Unlike `pinned`, it has no quota and never fails a write.
+   * @default false
+   */
+  readonly evictLast?: boolean | undefined;
+  /**
    * Time to live: how long until the value expires. `Infinity` means no expiry, even if a default TTL is set.
    *
    * @default no expiry (the entry can still be evicted)
@@ -113,6 +119,8 @@ export interface SetOptions extends WriteOptions, KeepOptions {
 export interface IncrementOptions extends WriteOptions {
   /** Exempts the counter from eviction. `false` does not unpin a pinned counter. @default false */
   readonly pinned?: boolean | undefined;
+  /** As for `set`, if this call creates the entry. @default false */
+  readonly evictLast?: boolean | undefined;
   /** Time to live, if this call creates the entry. @default no expiry */
   readonly ttl?: Ttl | undefined;
 }
@@ -159,23 +167,23 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 const CALL_NAMES = ["timeout", "signal"] as const;
 const READ_NAMES = [...CALL_NAMES, "read", "readFrom", "near"] as const;
 const WRITE_NAMES = [...CALL_NAMES, "write"] as const;
-export const KEEP_NAMES = ["ttl", "staleFor", "tags", "pinned"] as const;
+export const KEEP_NAMES = ["ttl", "staleFor", "tags", "pinned", "evictLast"] as const;
 export const OPTION_NAMES = {
   call: CALL_NAMES,
   read: READ_NAMES,
   write: WRITE_NAMES,
   set: [...WRITE_NAMES, ...KEEP_NAMES, "keepTtl", "ifAbsent", "ifPresent", "ifVersion"],
   delete: [...WRITE_NAMES, "ifVersion"],
-  increment: [...WRITE_NAMES, "ttl", "pinned", "withExpiry"],
+  increment: [...WRITE_NAMES, "ttl", "pinned", "evictLast", "withExpiry"],
   setMany: [...WRITE_NAMES, ...KEEP_NAMES],
   getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near", "onError", "waitUntil"],
   view: [...KEEP_NAMES, "near"],
   keys: [...CALL_NAMES, "prefix"],
   subscribe: [...CALL_NAMES, "onGap"],
   transactionSet: KEEP_NAMES,
-  transactionIncrement: ["ttl", "pinned"],
+  transactionIncrement: ["ttl", "pinned", "evictLast"],
   lock: [...CALL_NAMES, "wait", "lease"],
-  collection: ["ttl", "tags", "pinned"],
+  collection: ["ttl", "tags", "pinned", "evictLast"],
   election: ["as", "lease"],
 } as const satisfies Record<string, readonly string[]>;
 

@@ -4,7 +4,7 @@ import type { Hashes } from "../../base/hashing/hash.ts";
 import { type Metadata, withMetadata } from "../../core/shared/entry-metadata.ts";
 import type { KeepPlan } from "../driver/client-settings.ts";
 import { type EncodedValue, encodeValue } from "../values/value-codec.ts";
-import { checkTagCount, NO_KEEP } from "./keep-options.ts";
+import { checkTagCount } from "./keep-options.ts";
 
 const encoder = new TextEncoder();
 
@@ -33,19 +33,21 @@ const NOT_LOADED: Origin = Object.freeze({ loadMs: 0, since: 0 });
  */
 export function encodeKept(
   value: unknown,
-  { ttlMs, staleMs, tags, isPinned }: KeepPlan,
+  { ttlMs, staleMs, tags, isPinned, isEvictedLast }: KeepPlan,
   { hashes, bytesMax, useRecords }: Encoding,
   origin = NOT_LOADED,
 ): EncodedValue & { readonly ttlMs: number } {
   checkTagCount(tags);
   const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax, useRecords);
-  const isPlain = origin === NOT_LOADED && !isPinned && tags.length === 0 && (ttlMs === 0 || staleMs === 0);
+  const hasAttributes = isPinned || isEvictedLast || tags.length > 0;
+  const isPlain = origin === NOT_LOADED && !hasAttributes && (ttlMs === 0 || staleMs === 0);
   if (isPlain) return { format: encoded.format, bytes: encoded.bytes, ttlMs };
   const metadata: Metadata = {
     staleMs: ttlMs === 0 ? 0 : staleMs,
     loadMs: Math.round(origin.loadMs),
     since: origin.since,
     isPinned,
+    isEvictedLast,
     isNegative: origin.isNothing === true,
     tags: tags.map((tag) => ({ hash: hashes.hash32(tag), text: encoder.encode(tag) })),
   };
@@ -53,14 +55,8 @@ export function encodeKept(
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
 }
 
-/** Encodes the tags and the pinned flag for a new collection; `undefined` if it has neither. */
-export function collectionMetadata({ tags, isPinned }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
-  if (tags.length === 0 && !isPinned) return undefined;
-  return encodeKept("", { ...NO_KEEP, tags, isPinned }, { hashes, bytesMax: 0 }).bytes;
-}
-
-/** Encodes the tags for a new counter as entry metadata; `undefined` if it has no tags. */
-export function counterMetadata({ tags }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
-  if (tags.length === 0) return undefined;
-  return encodeKept("", { ...NO_KEEP, tags }, { hashes, bytesMax: 0 }).bytes;
+/** Encodes the metadata for a new collection or counter; `undefined` if it needs none. */
+export function creationMetadata(keep: KeepPlan, hashes: Hashes): Uint8Array | undefined {
+  if (keep.tags.length === 0 && !keep.isPinned && !keep.isEvictedLast) return undefined;
+  return encodeKept("", { ...keep, ttlMs: 0 }, { hashes, bytesMax: 0 }).bytes;
 }

@@ -1,4 +1,4 @@
-// Validates the options that say how a value is kept: `ttl`, `staleFor`, `tags` and `pinned`.
+// Validates the options that say how a value is kept: `ttl`, `staleFor`, `tags`, `pinned` and `evictLast`.
 
 import { parseDurationMs } from "../../base/text/units.ts";
 import { TAG_BYTES_MAX, TAGS_MAX } from "../../core/shared/entry-metadata.ts";
@@ -14,11 +14,15 @@ const NO_TAGS: readonly string[] = Object.freeze([]);
  *
  * @throws {CacheError} ERR_INVALID_ARGUMENT
  */
-export function resolveKeep({ ttl, staleFor, tags, pinned }: KeepOptions, defaults: KeepPlan): KeepPlan {
+export function resolveKeep(options: KeepOptions, defaults: KeepPlan): KeepPlan {
+  const { ttl, staleFor, tags, pinned, evictLast } = options;
   if (pinned !== undefined && typeof pinned !== "boolean")
     throw invalidArgument("pinned", "true or false", pinned);
+  if (evictLast !== undefined && typeof evictLast !== "boolean")
+    throw invalidArgument("evictLast", "true or false", evictLast);
   return {
     isPinned: pinned ?? defaults.isPinned,
+    isEvictedLast: evictLast ?? defaults.isEvictedLast,
     ttlMs: ttl === undefined ? defaults.ttlMs : checkLifetime(ttl),
     staleMs: staleFor === undefined ? defaults.staleMs : checkPeriod("staleFor", staleFor),
     tags: tags === undefined ? defaults.tags : [...new Set([...defaults.tags, ...checkTags(tags)])],
@@ -34,7 +38,13 @@ export function millisecondsOf(period: Ttl | undefined): number | undefined {
   return typeof period === "string" ? parseDurationMs(period) : period;
 }
 
-export const NO_KEEP: KeepPlan = Object.freeze({ ttlMs: 0, staleMs: 0, tags: NO_TAGS, isPinned: false });
+export const NO_KEEP: KeepPlan = Object.freeze({
+  ttlMs: 0,
+  staleMs: 0,
+  tags: NO_TAGS,
+  isPinned: false,
+  isEvictedLast: false,
+});
 
 /** Validates one tag or a list of tags. @throws {CacheError} ERR_INVALID_ARGUMENT naming the index */
 export function checkTags(tags: unknown): readonly string[] {

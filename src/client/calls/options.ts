@@ -137,6 +137,7 @@ const OPTION_NAMES = Object.keys({
   staleFor: 0,
   tags: 0,
   pinned: 0,
+  evictLast: 0,
   near: 0,
   waitUntil: 0,
 } satisfies Record<keyof ConnectTarget, 0>);
@@ -213,10 +214,10 @@ function resolveWaitUntil(value: unknown): WaitUntil | undefined {
   throw invalidOption("waitUntil", "a function", value);
 }
 
-/** Validates the client's default `ttl`, `staleFor`, `tags` and `pinned`. Throws ERR_INVALID_OPTION. */
-function resolveDefaults({ ttl, staleFor, tags, pinned }: Record<string, unknown>): KeepPlan {
+/** Validates the client's defaults for stored entries. Throws ERR_INVALID_OPTION. */
+function resolveDefaults(given: Record<string, unknown>): KeepPlan {
   try {
-    return resolveKeep({ ttl, staleFor, tags, pinned } as KeepOptions, NO_KEEP);
+    return resolveKeep(given as KeepOptions, NO_KEEP);
   } catch (error) {
     if (!(error instanceof CacheError)) throw error;
     const message = error.message.replace("Argument", "Option");

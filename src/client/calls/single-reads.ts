@@ -2,7 +2,13 @@
 
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
-import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/shared/entry-metadata.ts";
+import {
+  freshUntil,
+  hasMetadata,
+  isEvictedLast,
+  isPinned,
+  tagsOf,
+} from "../../core/shared/entry-metadata.ts";
 import { unlessAborted } from "../../io/time/abort-signals.ts";
 import { sleep } from "../../io/time/real-timers.ts";
 import type { CallReply, GetOptions } from "../core/contract/state-machine-types.ts";
@@ -36,6 +42,8 @@ export interface CacheEntry<T = unknown> {
   readonly tags?: readonly string[];
   /** Left out when the entry is not pinned. */
   readonly pinned?: true;
+  /** Left out unless the entry is evicted last. */
+  readonly evictLast?: true;
 }
 
 export class SingleReads {
@@ -176,6 +184,7 @@ function entryOf<T>(reply: GetReply, value: T): CacheEntry<T> {
     ...(expiresAt > 0 ? { expiresAt } : {}),
     ...(tags.length > 0 ? { tags } : {}),
     ...(isPinned(reply) ? { pinned: true } : {}),
+    ...(isEvictedLast(reply) ? { evictLast: true } : {}),
   };
 }
 

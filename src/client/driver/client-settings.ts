@@ -33,7 +33,7 @@ export interface ResolvedClientOptions {
   readonly isLazy: boolean;
   readonly decode: Decode;
   readonly useRecords: boolean;
-  /** The default storage options of writes: `ttl`, `staleFor`, `tags` and `pinned`. */
+  /** The default storage options of writes, such as `ttl` and `tags`. */
   readonly keep: KeepPlan;
   readonly near: NearOptions | undefined;
   readonly waitUntil: WaitUntil | undefined;
@@ -55,6 +55,7 @@ export interface KeepPlan {
   readonly staleMs: number;
   readonly tags: readonly string[];
   readonly isPinned: boolean;
+  readonly isEvictedLast: boolean;
 }
 
 export interface NearOptions {

@@ -1,11 +1,12 @@
-// An entry's attributes are the part of its metadata that a caller chooses: tags, pinning and the stale
-// period. A node keeps them through an edit of one key. A caller that computes the new value itself, and
-// stores it under another key, with other attributes or in a transaction, has to attach them.
+// An entry's attributes are the part of its metadata that a caller chooses: tags, the stale period, and whether
+// it is pinned or evicted last. A node keeps them through an edit of one key. A caller that computes the new
+// value itself, and stores it under another key, with other attributes or in a transaction, attaches them.
 
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
   type CopySource,
   hasMetadata,
+  isEvictedLast,
   isPinned,
   keptUntil,
   type Metadata,
@@ -16,16 +17,26 @@ import {
   withMetadata,
 } from "./entry-metadata.ts";
 
-export type Attributes = Required<Pick<Metadata, "staleMs" | "tags" | "isPinned">>;
+export type Attributes = Required<Pick<Metadata, "staleMs" | "tags" | "isPinned" | "isEvictedLast">>;
 
-export const NO_ATTRIBUTES: Attributes = Object.freeze({ staleMs: 0, tags: [], isPinned: false });
+export const NO_ATTRIBUTES: Attributes = Object.freeze({
+  staleMs: 0,
+  tags: [],
+  isPinned: false,
+  isEvictedLast: false,
+});
 
 /** Returns a copy of the value's attributes; `undefined` if it has none. */
 export function attributesOf({ format, value }: Pick<Content, "format" | "value">): Attributes | undefined {
   if (!hasMetadata(format, value)) return undefined;
   const hashes = tagHashesOf(value);
   const tags = tagsOf(value).map((text, index) => ({ hash: hashes[index]!, text: new Uint8Array(text) }));
-  const attributes = { staleMs: staleMsOf(value), tags, isPinned: isPinned({ format, value }) };
+  const attributes = {
+    staleMs: staleMsOf(value),
+    tags,
+    isPinned: isPinned({ format, value }),
+    isEvictedLast: isEvictedLast({ format, value }),
+  };
   return isSameAttributes(attributes, NO_ATTRIBUTES) ? undefined : attributes;
 }
 
@@ -54,6 +65,7 @@ export function isSameAttributes(
   return (
     one.staleMs === other.staleMs &&
     one.isPinned === other.isPinned &&
+    one.isEvictedLast === other.isEvictedLast &&
     one.tags.length === other.tags.length &&
     one.tags.every((tag) => hasTag(other, tag.text))
   );

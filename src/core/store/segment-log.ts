@@ -16,21 +16,23 @@ import { assert } from "../../base/assert.ts";
 import { DEAD, sizeAt } from "./record-layout.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** IDs of the segment queues. Eviction (S3-FIFO) uses `SMALL` and `MAIN`. No other value is evicted. */
+/** IDs of the segment queues. Only values in `SMALL` and `MAIN` (S3-FIFO) and in `LAST` are evicted. */
 export const PINNED = 1;
 export const SMALL = 2;
 export const MAIN = 3;
 export const TOMBSTONES = 4;
 export const TRANSACTIONS = 5;
 export const LOCKS = 6;
-const QUEUE_COUNT = 7;
+export const LAST = 7;
+const QUEUE_COUNT = 8;
 export type Queue =
   | typeof PINNED
   | typeof SMALL
   | typeof MAIN
   | typeof TOMBSTONES
   | typeof TRANSACTIONS
-  | typeof LOCKS;
+  | typeof LOCKS
+  | typeof LAST;
 
 /** Words in a CPU cache line. */
 const LINE_WORDS = 16;

@@ -14,17 +14,26 @@
 // for good while no new value is read soon after its write. So the main queue also gets a turn now and then.
 // That turn spares a segment until the store's size was written after it: LRU would keep its values as long.
 //
+// Values that cannot be loaded again, such as sessions, have a third queue. It works like the main queue, but
+// gets a turn only while it holds most of the evictable bytes. Unlike pinning, that needs no quota and fails
+// no write. A flood of such values displaces no pinned entry, and leaves room for ordinary values.
+//
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
 import { assert } from "../../base/assert.ts";
 import { GhostQueue } from "./ghost-queue.ts";
 import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
-import { FIRST_OFFSET, MAIN, NONE, SMALL, TOMBSTONES } from "./segment-log.ts";
+import { FIRST_OFFSET, LAST, MAIN, NONE, SMALL, TOMBSTONES } from "./segment-log.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** The share of evictable bytes in S3-FIFO's small (probationary) queue. */
+/** The share of ordinary values' bytes in S3-FIFO's small (probationary) queue. */
 const SMALL_SHARE = 0.1;
+/**
+ * The values that are evicted last stay while they take at most this share of the evictable bytes. With much
+ * more, a flood of them would make an ordinary value miss right after its write.
+ */
+const LAST_SHARE = 0.75;
 /**
  * The slowest pace of eviction in the main queue: its present size, while the small queue evicts this many
  * times the store's contents. With half as many, a small store loses two points of hit ratio.
@@ -167,6 +176,9 @@ export class SegmentReclaimer {
 
   #maybeEvict(): boolean {
     const { log } = this.#recordTable;
+    const lastBytes = log.liveBytes(LAST);
+    if (lastBytes > (lastBytes + this.#ordinaryBytes()) * LAST_SHARE)
+      return this.#begin(log.oldest(LAST), true);
     const isMainDue = this.#isMainDue();
     const oldest = log.oldest(isMainDue ? MAIN : SMALL);
     this.#smallTurns = isMainDue ? 0 : this.#smallTurns + 1;
@@ -175,7 +187,7 @@ export class SegmentReclaimer {
 
   #isMainDue(): boolean {
     const { log } = this.#recordTable;
-    const mainShare = log.liveBytes(MAIN) / this.#evictableBytes();
+    const mainShare = log.liveBytes(MAIN) / this.#ordinaryBytes();
     if (mainShare >= 1 - SMALL_SHARE) return true;
     const hasTurn = this.#smallTurns * mainShare >= TURNOVERS_PER_PASS_MAX;
     return hasTurn && log.ageOf(log.oldest(MAIN)) >= this.#pool.countMax;
@@ -246,7 +258,7 @@ export class SegmentReclaimer {
       return;
     }
     if (!isChunk) this.#handlers.onMoving(ref);
-    const moved = this.#recordTable.move(ref, MAIN, undefined);
+    const moved = this.#recordTable.move(ref, queue === LAST ? LAST : MAIN, undefined);
     if (isChunk) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
     if (uses === 1) this.#handlers.onIdle(moved);
@@ -261,15 +273,15 @@ export class SegmentReclaimer {
     const { log } = this.#recordTable;
     const queue = log.queueOf(ref);
     const hash = hashAt(log.wordsOf(ref), log.wordOf(ref));
-    const bytes = this.#evictableBytes();
+    const bytes = this.#ordinaryBytes();
     this.#handlers.onEvicted(ref);
     this.#recordTable.remove(ref);
     if (queue !== SMALL) return;
     this.ghosts.resize(this.#recordTable.ledger.total);
-    this.ghosts.remember(hash, { share: 1 - this.#evictableBytes() / bytes });
+    this.ghosts.remember(hash, { share: 1 - this.#ordinaryBytes() / bytes });
   }
 
-  #evictableBytes(): number {
+  #ordinaryBytes(): number {
     const { log } = this.#recordTable;
     return log.liveBytes(SMALL) + log.liveBytes(MAIN);
   }

@@ -24,9 +24,10 @@ import type { SlotDigest } from "../messages/replicas.ts";
 import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import {
   bareValue,
+  isEvictedLast,
   isEvictionExempt,
   isLock,
-  mayBeEvictionExempt,
+  mayHaveEvictionFlag,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
 import {
@@ -63,6 +64,7 @@ import {
 } from "./record-layout.ts";
 import { RecordTable } from "./record-table.ts";
 import {
+  LAST,
   LOCKS,
   MAIN,
   PINNED,
@@ -391,8 +393,7 @@ export class SegmentStore implements Store {
       this.#expire(ref, this.#wallMs);
       return this.applyPurge(purged, isFinal);
     }
-    const queue = this.#log.queueOf(ref);
-    if (order < 0 || (!isFinal && queue !== SMALL && queue !== MAIN)) return { status: "disputed", key };
+    if (order < 0 || (!isFinal && this.#holdsUnevictable(ref))) return { status: "disputed", key };
     this.#reclaimer.evict(ref);
     return DONE;
   }
@@ -418,7 +419,7 @@ export class SegmentStore implements Store {
     const key = this.#key;
     if (valueBytes === undefined || this.#table.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
     const hasCutoffs = this.invalidations.seq > 0 || ledger.cleared(slot) > 0;
-    if (isUnevictablePacked(entry) || (hasCutoffs && this.#isInvalidated(slot, entryOfPacked(entry))))
+    if (mayNeedOtherQueue(entry) || (hasCutoffs && this.#isInvalidated(slot, entryOfPacked(entry))))
       return false;
     if (this.#isKeptByPolicy(entry) || this.#observer !== undefined || !key.maybeSetPacked(entry))
       return false;
@@ -605,9 +606,9 @@ export class SegmentStore implements Store {
     if (!hasRoom || !this.#table.index.hasRoom(slot, hash)) return FULL;
     // Freeing memory may have moved or evicted the key's current record. If so, look it up again.
     const replaced = this.#log.killed === killed ? held : this.#table.find(slot, hash, key);
-    const { queue, uses } = place ?? this.#placeOf(replaced, hash, isCold);
+    const { queue, uses } = place ?? this.#placeOf({ slot, hash, entry, held: replaced }, isCold);
     this.#table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
-    if (isCold && options?.isCounted !== true && queue === MAIN && uses === 0)
+    if (isCold && options?.isCounted !== true && (queue === MAIN || queue === LAST) && uses === 0)
       this.#listener.idle(slot, hash);
     return STORED;
   }
@@ -640,7 +641,8 @@ export class SegmentStore implements Store {
     const hasRoom = this.#memory.makeRoom(patch.bytes.length);
     // Freeing memory may have moved or evicted the key's record.
     const replaced = this.#table.find(slot, hash, key);
-    const { queue, uses } = this.#unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, false);
+    const { queue, uses } =
+      this.#unevictablePlaceOf(entry) ?? this.#placeOf({ slot, hash, entry, held: replaced }, false);
     const staysInQueue = replaced !== 0 && this.#log.queueOf(replaced) === queue;
     if (hasRoom && staysInQueue && this.#collections.shouldAppend(replaced, open, patch.bytes)) {
       const dueMs = entry.expiresAt;
@@ -658,12 +660,13 @@ export class SegmentStore implements Store {
    * another replica skips the small (probation) queue, because that replica already tracks the key's
    * popularity. If the key is rarely read, that replica evicts it and tells this node to do the same.
    */
-  #placeOf(held: number, hash: number, isCold: boolean): Place {
+  #placeOf({ hash, entry, held }: Arrival, isCold: boolean): Place {
     const heldQueue = held === 0 ? TOMBSTONES : this.#log.queueOf(held);
-    if (heldQueue === TOMBSTONES)
-      return { queue: isCold || this.#reclaimer.ghosts.recall(hash) ? MAIN : SMALL, uses: 0 };
-    const uses = usesAt(this.#log.wordsOf(held), this.#log.wordOf(held));
-    return { queue: heldQueue === SMALL ? SMALL : MAIN, uses: isCold ? uses : Math.min(USES_MAX, uses + 1) };
+    const heldUses = heldQueue === TOMBSTONES ? 0 : usesAt(this.#log.wordsOf(held), this.#log.wordOf(held));
+    const uses = isCold || heldQueue === TOMBSTONES ? heldUses : Math.min(USES_MAX, heldUses + 1);
+    if (isEvictedLast(entry)) return { queue: LAST, uses };
+    if (heldQueue !== TOMBSTONES) return { queue: heldQueue === SMALL ? SMALL : MAIN, uses };
+    return { queue: isCold || this.#reclaimer.ghosts.recall(hash) ? MAIN : SMALL, uses };
   }
 
   #storeTombstone({ slot, hash, entry, held }: Arrival, dropAt: number): void {
@@ -759,7 +762,7 @@ function storedKindOf(entry: Entry, isUpdate: boolean): StoredKind {
   return isLock(entry) ? "lock" : "pinned";
 }
 
-function isUnevictablePacked(entry: PackedEntry): boolean {
+function mayNeedOtherQueue(entry: PackedEntry): boolean {
   const { view, keyAt, valueAt, valueBytes = 0 } = entry;
-  return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayBeEvictionExempt(view, valueAt, valueBytes);
+  return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayHaveEvictionFlag(view, valueAt, valueBytes);
 }

@@ -9,7 +9,7 @@
 //    value. The floor never removes an entry. `eviction/purge-log.ts` helps to tell whether an absent key
 //    was purged or its write was missed.
 // 3. Pinned entries, locks and the entries of running transactions are never evicted. With the policy
-//    `volatile`, a value without a TTL counts as pinned.
+//    `volatile`, a value without a TTL counts as pinned. Values marked as evicted last outlast the others.
 // 4. A value reads as a miss from the moment it expires. It is kept as a tombstone, without its bytes, so
 //    that older writes of the key are still rejected.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.

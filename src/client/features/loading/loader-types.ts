@@ -28,6 +28,7 @@ export interface LoadedValue {
   readonly staleMs: number;
   readonly tags: readonly string[];
   readonly isPinned: boolean;
+  readonly isEvictedLast: boolean;
   /** Negative caching: how long an `undefined` value is remembered; 0 for not at all. */
   readonly emptyMs: number;
 }

@@ -95,6 +95,30 @@ describe("A full cache", () => {
     await lock.release();
   });
 
+  test("keeps unused entries with evictLast, however they were written, also on a node that has copied them", async () => {
+    const last = cache.view("last:", { evictLast: true });
+    await cache.set("last:set", 1, { evictLast: true });
+    await cache.set("last:set", 1, { keepTtl: true });
+    await last.set("conditional", 2, { ifAbsent: true, ttl: "1h" });
+    await cache.touch("last:conditional", "2h");
+    await cache.increment("last:counter", 1, { evictLast: true });
+    await cache.increment("last:counter", 2);
+    await last.transaction((tx) => tx.increment("tx", 4));
+    await last.hash("hash").set("a", 1);
+    await cache.hash("last:hash").set("b", 2);
+    await last.set("unmarked", 5, { evictLast: false });
+    await nodes[2]!.stop();
+    nodes[2] = await start("n2", addressOf(nodes[0]!));
+    await untilSafe();
+
+    await fill(2);
+
+    const keys = ["set", "conditional", "counter", "tx", "unmarked"];
+    expect(await last.getMany(keys)).toEqual([1, 2, 3, 4, undefined]);
+    expect(await last.hash("hash").get("a")).toBe(1);
+    expect(await last.getEntry("counter")).toMatchObject({ evictLast: true });
+  });
+
   test("refuses pinned writes past half of the memory, loses nothing, and takes them again after a delete", async () => {
     const pinned = cache.view("pinned:", { pinned: true });
     await pinned.increment("balance", 10);

@@ -68,6 +68,7 @@ describe("Loader", () => {
         ttlMs: 100,
         staleMs: 0,
         isPinned: false,
+        isEvictedLast: false,
         tags: [],
         emptyMs: 0,
         isStorable: true,
