@@ -10,6 +10,7 @@ import { startNode } from "../../../src/embedded.ts";
 import type { HostChannel } from "../../../src/hosting/channel/host-channel.ts";
 import { authenticateToHost } from "../../../src/hosting/channel/host-handshake.ts";
 import { MeetingPoint } from "../../../src/hosting/channel/meeting-point.ts";
+import { processGroup } from "../../../src/hosting/channel/process-identity.ts";
 import {
   Application,
   COUNT,
@@ -120,11 +121,13 @@ describe.concurrent("A member", () => {
         configuration: { version: "next" },
         logLevel: undefined,
         isExclusive: false,
+        options: {},
+        identity: { process: "0", group: processGroup(), ancestors: [], isMainThread: false },
       });
       await first.end("SIGTERM");
       await awaitMessage(user, "startSuccessor");
       const successor = await connectToHost(address);
-      successor.send({ kind: "vacate", configuration: {} });
+      successor.send({ kind: "vacate", configuration: {}, memoryBytes: 2 ** 30 });
       if (last === "vacated") successor.send({ kind: "loaded" });
 
       await awaitMessage(successor, last);

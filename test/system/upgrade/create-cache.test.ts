@@ -12,9 +12,8 @@ import {
   newAddresses,
   REPL,
   statusAt,
-  type Variables,
 } from "../../support/application.ts";
-import { LATEST, type Release, releasedPackage } from "./released.ts";
+import { PREVIOUS, releasedPackage } from "./released.ts";
 
 const PATIENCE = { timeout: 120_000, interval: 200 };
 const OPTIONS = JSON.stringify({ node: { readyTimeout: "2m", stopTimeout: "2m" } });
@@ -32,7 +31,7 @@ const START_LOAD = `void (globalThis.load = (async () => {
 })())`.replaceAll("\n", "");
 const STOP_LOAD = "globalThis.isDone = true, globalThis.load";
 
-async function newApplication(context: TestContext, release: Release = "0.3.0"): Promise<Application> {
+async function newApplication(context: TestContext, release = PREVIOUS): Promise<Application> {
   const app = new Application(context);
   symlinkSync(await releasedPackage(release), join(app.folder, "node_modules", "released"));
   app.write("old.js", REPL.replace('"ringhold"', '"released"'));
@@ -56,53 +55,11 @@ async function expectNoLoss(workers: readonly ApplicationProcess[], calls: Calls
   expect(counted).toBeLessThanOrEqual(calls.sure + calls.maybe);
 }
 
-/** Replaces the workers, new before old, waits for `settle`, and checks that no key or increment was lost. */
-async function upgrade(
-  app: Application,
-  variables: Variables,
-  { workers = 2, settle = async () => {} } = {},
-): Promise<string> {
-  const start = async (script: string): Promise<ApplicationProcess> => {
-    const worker = app.start([script], { OPTIONS, ...variables });
-    await worker.run(START_LOAD);
-    return worker;
-  };
-  const old = await Promise.all(Array.from({ length: workers }, () => start("old.js")));
-  await old[0]!.run(FILL);
-  const current: ApplicationProcess[] = [];
-  const calls = { sure: 0, maybe: 0 };
-
-  for (const worker of old) {
-    current.push(await start("repl.js"));
-    await stopLoad(worker, calls);
-    await worker.end("SIGTERM");
-  }
-  await vi.waitFor(settle, PATIENCE);
-
-  await expectNoLoss(current, calls);
-  return current.map(({ output }) => output).join();
-}
-
-test("A local cache keeps its keys and fails no call through an upgrade", async (context) => {
-  expect(await upgrade(await newApplication(context), {})).toContain("still runs Ringhold 0.3.0");
-});
-
-test("A worker of 0.3.0 uses a local cache that this release has started", async (context) => {
-  const app = await newApplication(context);
-  await (await app.repl()).run(FILL);
-
-  expect(await app.start(["old.js"]).run(COUNT)).toBe(200);
-});
-
-const RELOADS = (["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"] as const).flatMap((release) =>
-  [0, 1, 3].map((machines) => ({ release, machines })),
-);
-
-for (const { release, machines } of RELOADS)
-  test(`${machines === 0 ? "A local cache" : `A cluster of ${machines}`} keeps every key through a reload from ${release} and back`, {
-    tags: machines === 1 && release === LATEST ? [] : ["soak"],
+for (const machines of [0, 1, 3])
+  test(`${machines === 0 ? "A local cache" : `A cluster of ${machines}`} keeps every key through a reload from ${PREVIOUS.version} and back`, {
+    tags: machines === 1 ? [] : ["soak"],
   }, async (context) => {
-    const app = await newApplication(context, release);
+    const app = await newApplication(context);
     const seeds = await newAddresses(machines);
     const start = (script: string): Promise<ApplicationProcess[]> =>
       Promise.all(
@@ -132,21 +89,4 @@ for (const { release, machines } of RELOADS)
     }
 
     await expectNoLoss(workers, calls);
-  });
-
-for (const workers of [2, 4])
-  test(`The nodes of ${workers} workers become one on the seed port, with all their keys and memory`, {
-    tags: "soak",
-  }, async (context) => {
-    const [seed = ""] = await newAddresses(1);
-    const settle = async (): Promise<void> => {
-      const { isReady, store, snapshots } = await statusAt(seed);
-      expect([isReady, snapshots !== undefined]).toEqual([true, true]);
-      expect(store.bytesMax).toBeGreaterThanOrEqual(workers * 16 * 1024 ** 2);
-    };
-    const variables = { RINGHOLD_JOIN: seed, RINGHOLD_MEMORY: "16mb", RINGHOLD_DATA: "data" };
-
-    const output = await upgrade(await newApplication(context), variables, { workers, settle });
-
-    expect(output.match(/set RINGHOLD_MEMORY/g)).toHaveLength(1);
   });

@@ -1,69 +1,23 @@
-// Checks the newer features during a rolling upgrade. Until the last node is upgraded, they must fail with an
-// error that names the outdated nodes. Features that the client can provide alone must work throughout.
+// Uses each kind of feature once. A rolling upgrade calls this with every mix of releases.
 
 import { expect } from "vitest";
 import type { Cache } from "../../../src/index.ts";
-import type { Release } from "./released.ts";
 
-/** Calls that work only when every node supports them. */
-const CALLS = {
-  "a pinned value": (cache: Cache) => cache.set("pinned", "value", { pinned: true }),
-  "a pinned counter": (cache: Cache) => cache.increment("pinned counter", 1, { pinned: true }),
-  "a change of a hash": (cache: Cache) => cache.hash("hash").increment("changes"),
-  "a value with tags": (cache: Cache) => cache.set("tagged", "value", { tags: ["group"] }),
-  "an invalidation": (cache: Cache) => cache.invalidateTags(["group"]),
-  "a transaction": (cache: Cache) =>
-    cache.transaction(async (tx) => {
-      await tx.increment("accounts/a", -1);
-      await tx.increment("accounts/b", 1);
-    }),
-} as const;
-
-/** The names of the `CALLS` that each release does not support. */
-const NEWER_THAN: Record<Release, readonly string[]> = {
-  "0.1.0": Object.keys(CALLS),
-  "0.2.0": ["a pinned value", "a pinned counter", "a change of a hash"],
-  "0.3.0": [],
-  "0.4.0": [],
-  "0.5.0": [],
-  "0.6.0": [],
-  "0.7.0": [],
-  "0.8.0": [],
-  "0.9.0": [],
-};
-
-/** Expects the calls that `release` lacks to fail. `missing` matches the outdated node in each error. */
-export async function expectOff(cache: Cache, missing: RegExp, release: Release): Promise<void> {
-  for (const [what, call] of Object.entries(CALLS)) {
-    if (!NEWER_THAN[release].includes(what)) continue;
-    const error = await call(cache).then(
-      () => `${what} was possible`,
-      (reason: unknown) => reason,
-    );
-    expect(error, what).toMatchObject({ code: "ERR_UNSUPPORTED", message: expect.stringMatching(missing) });
-  }
-  await expectUsable(cache);
-}
-
-/** Expects all newer features to work, once every node is upgraded. It leaves the key `tagged` set. */
-export async function expectOn(cache: Cache): Promise<void> {
-  await CALLS["a pinned value"](cache);
-  await CALLS["a pinned counter"](cache);
-  await CALLS["a change of a hash"](cache);
+export async function expectFeaturesToWork(cache: Cache): Promise<void> {
+  await cache.set("pinned", "value", { pinned: true });
   expect(await cache.getEntry("pinned")).toMatchObject({ value: "value", pinned: true });
-  await CALLS["a value with tags"](cache);
+  const { changes = 0 } = await cache.hash<{ changes: number }>("hash").getAll({ read: "quorum" });
+  expect(await cache.hash("hash").increment("changes")).toBe(changes + 1);
+  await cache.set("tagged", "value", { tags: ["group"] });
   expect(await cache.get("tagged")).toBe("value");
-  await CALLS["an invalidation"](cache);
+  await cache.invalidateTags(["group"]);
   expect(await cache.get("tagged")).toBeUndefined();
   const [a, b] = await cache.getMany<number>(["accounts/a", "accounts/b"]);
-  await CALLS["a transaction"](cache);
+  await cache.transaction(async (tx) => {
+    await tx.increment("accounts/a", -1);
+    await tx.increment("accounts/b", 1);
+  });
   expect(await cache.getMany(["accounts/a", "accounts/b"])).toEqual([(a ?? 0) - 1, (b ?? 0) + 1]);
-  await CALLS["a value with tags"](cache);
-  await expectUsable(cache);
-}
-
-/** Expects the newer features that need no support from the nodes to work, even during an upgrade. */
-async function expectUsable(cache: Cache): Promise<void> {
   // Several keys, so that old and new nodes coordinate.
   for (let index = 0; index < 8; index++) {
     const { expiresAt } = await cache.increment(`window ${index}`, 1, { ttl: "1h", withExpiry: true });

@@ -4,26 +4,19 @@
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import { build } from "esbuild";
 import { ROOT } from "../../support/ensure-built.ts";
 
-/** The commits of the releases. */
-export const RELEASES = {
-  "0.1.0": "fe370cd431327cd1d10f43bd38278c949e2bc90e",
-  "0.2.0": "6151ef8f8122a77858f0afb1f5494e5086615856",
-  "0.3.0": "72e0b97ed5bbd41eeb8448830f395dc936fa942a",
-  "0.4.0": "42ecb47f72f179b29ce37be188ff9ae041717713",
-  "0.5.0": "8f03f2b2ba8f5cbfb1e21db9f277d93fe6dda8d0",
-  "0.6.0": "dd6f1e411f10fd74073ab95c2fb7af7da81f1833",
-  "0.7.0": "7cc8f319ed59147e7ec1f92ad44ab1432e00bb67",
-  "0.8.0": "57ea5df6ce3cca4d3782964183d1f9504bd3ae76",
-  "0.9.0": "b4c7d314a8e4e8bf835d27d6226b95f91e957a5a",
-} as const;
+/** The release that this build runs beside, and the one before it, which it refuses. */
+export const PREVIOUS: Release = { version: "0.10.0", commit: "382292f4caab14dbed27f63a5cc83dcb833ba429" };
+export const REFUSED: Release = { version: "0.9.0", commit: "b4c7d314a8e4e8bf835d27d6226b95f91e957a5a" };
 
-export type Release = keyof typeof RELEASES;
-
-/** The release that most users will upgrade from. */
-export const LATEST = Object.keys(RELEASES).at(-1) as Release;
+interface Release {
+  readonly version: string;
+  readonly commit: string;
+}
 
 const run = promisify(execFile);
 
@@ -32,8 +25,7 @@ const run = promisify(execFile);
  *
  * @throws {Error} when this clone does not have the commit, or it cannot be built
  */
-export async function releasedPackage(release: Release): Promise<string> {
-  const commit = RELEASES[release];
+export async function releasedPackage({ commit }: Release): Promise<string> {
   // Git and the source checks ignore the .tools folder.
   const folder = join(ROOT, ".tools", `released-${commit.slice(0, 7)}`);
   if (existsSync(folder)) return folder;
@@ -50,8 +42,8 @@ export async function releasedPackage(release: Release): Promise<string> {
     await git("archive", "--output", archive, commit);
     await run("tar", ["-xf", archive, "-C", unfinished]);
     await installDependencies(unfinished);
-    // The tests need no type declarations. Since 0.2.0 the build can leave them out.
-    await run("npm", ["run", "build", "--", release === "0.1.0" ? "--noCheck" : "--scripts"], {
+    // The tests need no type declarations.
+    await run("npm", ["run", "build", "--", "--scripts"], {
       cwd: unfinished,
     });
     // Another test file may have built it meanwhile.
@@ -61,6 +53,14 @@ export async function releasedPackage(release: Release): Promise<string> {
     rmSync(unfinished, { recursive: true, force: true });
   }
   return folder;
+}
+
+/** Imports a file of the previous release's `src`. It is bundled, so that it has its own dependencies. */
+export async function previousModule<Module>(file: string): Promise<Module> {
+  const folder = await releasedPackage(PREVIOUS);
+  const outfile = join(folder, "bundled", `${file}.cjs`);
+  await build({ entryPoints: [join(folder, "src", file)], outfile, bundle: true, platform: "node" });
+  return import(pathToFileURL(outfile).href);
 }
 
 /** Shares this clone's packages if they have the versions that the release has locked. */

@@ -1,4 +1,4 @@
-// Restarts from snapshots during an upgrade from the latest release, and after a rollback to it.
+// Restarts from snapshots during an upgrade from the previous release, and after a rollback to it.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,13 +7,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../src/index.ts";
 import { LocalCluster } from "../../../src/local/local-cluster.ts";
 import { commandFile } from "../../../src/local/node-process.ts";
-import { LATEST, releasedPackage } from "./released.ts";
+import { PREVIOUS, releasedPackage } from "./released.ts";
 
 const KEYS = Array.from({ length: 3_000 }, (_, index) => `{${index % 10}}${index}`);
 
-test(`nodes catch up beside ${LATEST}, which then loads their snapshots with use counts`, async () => {
+test(`nodes catch up beside ${PREVIOUS.version}, which then loads their snapshots with use counts`, async () => {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-upgrade-"));
-  const command = join(await releasedPackage(LATEST), "dist/src/cli/main.js");
+  const command = join(await releasedPackage(PREVIOUS), "dist/src/cli/main.js");
   const options = {
     nodes: 3,
     basePort: 0,

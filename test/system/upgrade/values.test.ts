@@ -1,27 +1,15 @@
-// The latest release and the current sources read each other's values, and write the same bytes.
+// The previous release and the current sources read each other's values, and write the same bytes.
 
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
-import { build } from "esbuild";
 import fc from "fast-check";
-import { beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import * as current from "../../../src/client/values/value-codec.ts";
 import { mixedValue, plainValue } from "../../unit/client/values/arbitraries.ts";
-import { releasedPackage } from "./released.ts";
+import { previousModule } from "./released.ts";
 
 type Codec = typeof current;
 
-let released: Codec;
-
-beforeAll(async () => {
-  const folder = await releasedPackage("0.7.0");
-  // A bundle has its own msgpackr, so the two codecs share no extensions.
-  const outfile = join(folder, "value-codec.cjs");
-  const entryPoints = [join(folder, "src", "client", "values", "value-codec.ts")];
-  await build({ entryPoints, outfile, bundle: true, platform: "node" });
-  released = await import(pathToFileURL(outfile).href);
-}, 600_000);
+const released = await previousModule<Codec>("client/values/value-codec.ts");
 
 /** Formats a value for comparison, including prototypes, property order, -0 and invalid dates. */
 const shown = (value: unknown) =>
@@ -38,7 +26,7 @@ function encoded(codec: Codec, value: unknown, useRecords: boolean): current.Enc
   }
 }
 
-describe.each([false, true])("With records: %s, release 0.7.0 and the current codec", (useRecords) => {
+describe.each([false, true])("With records: %s, the previous release and the current codec", (useRecords) => {
   test("write the same bytes and read the same values, also of shapes that recur", () => {
     const values = fc.oneof(plainValue, mixedValue, fc.jsonValue());
     let compared = 0;
@@ -46,7 +34,7 @@ describe.each([false, true])("With records: %s, release 0.7.0 and the current co
       const value = count === 1 ? one : new Array(count).fill(one);
       const [theirs, ours] = [encoded(released, value, useRecords), encoded(current, value, useRecords)];
       if (theirs instanceof Error) {
-        if (!/surrogate|Unicode/.test(theirs.message)) expect(String(ours)).toBe(String(theirs));
+        expect(String(ours)).toBe(String(theirs));
         return;
       }
       const { format, bytes } = ours as current.EncodedValue;
@@ -58,25 +46,5 @@ describe.each([false, true])("With records: %s, release 0.7.0 and the current co
 
     fc.assert(property, { numRuns: 500 });
     expect(compared).toBeGreaterThan(200);
-  });
-
-  test("differ for text that was cut within an emoji only in that the release reads U+FFFD", () => {
-    const text = fc.string({ unit: fc.constantFrom("a", "é", "🎉", "\ud83d", "\udf89"), maxLength: 300 });
-    const wrap = fc.constantFrom<(text: string) => unknown>(
-      (one) => one,
-      (one) => [{ teaser: one }, { teaser: one }],
-      (one) => ({ [one]: 1 }),
-      (one) => [new Map([[one, { [one]: one }]])],
-    );
-    const property = fc.property(text, wrap, (one, wrapped) => {
-      const { format, bytes } = current.encodeValue(wrapped(one), Number.POSITIVE_INFINITY, useRecords);
-      const replaced = one.replaceAll(/[\ud800-\udfff]/gu, "\ufffd\ufffd\ufffd");
-      const collapsed = (value: unknown) => shown(value).replaceAll(/\ufffd+/g, "\ufffd");
-
-      expect(current.decodeValue(format, bytes)).toStrictEqual(wrapped(one));
-      expect(collapsed(released.decodeValue(format, bytes))).toBe(collapsed(wrapped(replaced)));
-    });
-
-    fc.assert(property, { numRuns: 1_000 });
   });
 });

@@ -18,7 +18,7 @@ const SETUPS = {
   "a full local cache": { node: "local", cast: ["app", "option", "release"], isFull: true },
   "a full cache with a data folder": { node: "data", cast: ["app", "release"], isFull: true },
   "changed options in a cluster": { node: "member", cast: ["app", "option", "refused"] },
-  "releases in a full cluster": { node: "member", cast: ["app", "release", "rollback"], isFull: true },
+  "a release in a full cluster": { node: "member", cast: ["app", "release"], isFull: true },
   "a thread and a child": { node: "data", cast: ["app", "thread", "child"] },
   "two services": { node: "alone", cast: ["app", "otherService", "restarted"], isInService: true },
   "a survivor and a Redis port": { node: "local", cast: ["app", "survivor", "redis"] },

@@ -36,7 +36,6 @@ const CAST = {
   otherService: { isOutside: true },
   survivor: {},
   release: { configuration: { version: "next" } },
-  rollback: { configuration: { version: "0.4.0" }, isCurrent: false },
   option: { configuration: { read: "quorum" } },
   refused: { configuration: { replicas: "2" } },
   redis: { configuration: { redis: "6379" } },
@@ -290,7 +289,6 @@ class Model {
       owner: undefined,
       nowMs: world.nowMs,
       hasPeers: () => this.#hasPeers(),
-      rank: () => 0,
       hasRoom: () => !isFull,
       canMoveIn: () => false,
       clusterIds: world.node === "ready" ? ["own"] : undefined,
@@ -366,7 +364,7 @@ class Model {
     const parent = this.#world.successor === "waiting" && this.#setup.cast[this.#world.parent];
     check(starter !== "refused" && parent !== "refused", RULES.check);
     check(
-      (turn === "held" || starter === "rollback") && nowMs >= (safetyMs ?? nowMs) + SAFETY_MS,
+      turn === "held" && nowMs >= (safetyMs ?? nowMs) + SAFETY_MS,
       RULES.turns,
     );
   }
@@ -410,7 +408,6 @@ class Model {
       ancestors: [],
       isOutside: false,
       isMainThread: true,
-      isCurrent: true,
       ...traits,
       configuration,
     };

@@ -17,7 +17,8 @@ function addUser(users: HostUsers, environment?: string): HostMessage[] {
     pid: 1,
     configuration: {},
     logLevel: undefined,
-    isLegacy: false,
+    options: {},
+    identity: { process: "1", group: "1", ancestors: [], isMainThread: true },
   });
   return sent;
 }

@@ -117,6 +117,7 @@ export function aStatus(changes: Partial<NodeStatus> = {}): NodeStatus {
     paths: noPathCounts(),
     copied: { entriesTotal: 0, bytesTotal: 0, largest: { entries: 0, bytes: 0, ms: 0 } },
     slotsWarming: 0,
+    lacking: {},
     slotsUnderReplicated: 0,
     hints: { count: 0, bytes: 0 },
     pending: 0,

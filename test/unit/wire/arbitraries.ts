@@ -250,22 +250,6 @@ const question = slots(40).chain((asked) =>
   }),
 );
 
-const pulled = fc.nat({ max: 20 }).chain((slotsDone) => {
-  const perSlot = { minLength: slotsDone, maxLength: slotsDone };
-  return fc.record({
-    kind: kind("pulled"),
-    id,
-    status: fc.constantFrom("ok", "ring"),
-    entries: fc.array(entryArbitrary, { maxLength: 5 }),
-    slotsDone: fc.constant(slotsDone),
-    floors: fc.array(count, perSlot),
-    cleared: fc.array(count, perSlot),
-    entitled: fc.array(fc.boolean(), perSlot),
-    isSame: fc.array(fc.boolean(), perSlot),
-    after: text,
-    isBusy: fc.boolean(),
-  });
-});
 const packedList = (itemBytes: number) =>
   fc.nat(5).chain((items) => fc.uint8Array({ minLength: items * itemBytes, maxLength: items * itemBytes }));
 
@@ -412,11 +396,7 @@ export const MESSAGE_ARBITRARIES = {
   pull: question.chain((asked) =>
     fc.record({ kind: kind("pull"), isPreCopy: fc.boolean() }).map((pull) => ({ ...pull, ...asked })),
   ),
-  pullNewer: question.chain((asked) =>
-    fc.record({ kind: kind("pullNewer"), since: count }).map((pull) => ({ ...pull, ...asked })),
-  ),
   pullLoaded: question.map((asked) => ({ kind: "pullLoaded", ...asked })),
-  pulled,
   pulledSlots,
   catchUp: fc.record({ kind: kind("catchUp"), id }),
   catchUpReply: fc.record({ kind: kind("catchUpReply"), id, isDrained: fc.boolean(), slots: slots(2_000) }),
@@ -482,7 +462,7 @@ export const MESSAGE_ARBITRARIES = {
   polled: fc.record({
     kind: kind("polled"),
     id,
-    status: fc.constantFrom("ok", "lost", "unsupported", "full"),
+    status: fc.constantFrom("ok", "lost", "full"),
     items: fc.array(
       fc.record({
         type: fc.constantFrom("set", "delete", "expire", "evict", "message", "gap"),
@@ -553,7 +533,6 @@ export const MESSAGE_ARBITRARIES = {
     expiresAt: millis,
     version: count,
   }),
-  await: fc.record({ kind: kind("await"), id, key, tag: id, waitMs: millis, notAfter: millis }),
   queue: fc.record({
     kind: kind("queue"),
     id,
@@ -571,14 +550,6 @@ export const MESSAGE_ARBITRARIES = {
     prefixes: fc.array(text, { maxLength: 20 }),
     version: count,
     notAfter: millis,
-  }),
-  awaited: fc.record({
-    kind: kind("awaited"),
-    id,
-    isTurn: fc.boolean(),
-    format,
-    value: bytes,
-    version: count,
   }),
   follow: fc.record({ kind: kind("follow"), id, ringId: ringIdOrNone, term: id, next: count }),
   followed: fc.record(
@@ -604,13 +575,6 @@ export const MESSAGE_ARBITRARIES = {
     tags: fc.array(id, { maxLength: 20 }),
     prefixes: fc.array(text, { maxLength: 20 }),
     notAfter: millis,
-  }),
-  invalidate: fc.record({
-    kind: kind("invalidate"),
-    id,
-    tags: fc.array(fc.tuple(id, positive), { maxLength: 20 }),
-    prefixes: fc.array(fc.tuple(text, positive), { maxLength: 20 }),
-    taggedVersion: count,
   }),
   pendingCutoff: fc.record({
     kind: kind("pendingCutoff"),
@@ -762,7 +726,6 @@ export const clientRequestArbitrary: fc.Arbitrary<ClientRequest> = fc.oneof(
   all.follow,
   all.poll,
   all.post,
-  all.await,
   all.queue,
   all.invalidateUpTo,
   all.invalidateTags,
@@ -786,7 +749,6 @@ export const clientReplyArbitrary: fc.Arbitrary<ClientReply> = fc.oneof(
   all.claimed,
   all.followed,
   all.polled,
-  all.awaited,
   all.queued,
   all.replicated,
 );
@@ -800,7 +762,6 @@ export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(
   all.forward,
   all.forwarded,
   all.pull,
-  all.pulled,
   all.pulledSlots,
   all.promise,
   all.promised,

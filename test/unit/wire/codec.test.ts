@@ -326,8 +326,8 @@ describe("decodeFrame", () => {
   });
 
   test("refuses pull replies whose lists disagree", () => {
-    const [message] = fc.sample(MESSAGE_ARBITRARIES.pulled, 1);
-    const frame = packValue([1, packMessage({ ...message!, slotsDone: message!.slotsDone + 1 })]);
+    const [message] = fc.sample(MESSAGE_ARBITRARIES.pulledSlots, 1);
+    const frame = packValue([1, packMessage({ ...message!, floors: [...message!.floors, 0] })]);
 
     expect(decodeFrame(frame, { path: "peer", from: "node" }).ok).toBe(false);
   });

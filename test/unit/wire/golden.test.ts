@@ -4,18 +4,11 @@
 import { describe, expect, test } from "vitest";
 import { ERROR_CODES } from "../../../src/base/errors.ts";
 import type { MemberId, RingId, Slot } from "../../../src/base/ids.ts";
-import { downgradeFor } from "../../../src/core/compatibility/message-downgrade.ts";
 import type { MemberRecord } from "../../../src/core/messages/members.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { decodeFrame, encodeFrame } from "../../../src/wire/codec.ts";
-import {
-  capabilityFor,
-  encodeHandshake,
-  encodeWelcome,
-  type Identity,
-  proofInput,
-} from "../../../src/wire/handshake.ts";
+import { encodeHandshake, encodeWelcome, type Identity, proofInput } from "../../../src/wire/handshake.ts";
 import { errorCode } from "../../../src/wire/message-part-codecs.ts";
 import { codeOf, costOf, packMessage, type Source } from "../../../src/wire/schema.ts";
 import { MESSAGE_ARBITRARIES } from "./arbitraries.ts";
@@ -186,26 +179,6 @@ const FRAMES: readonly (readonly [string, Source, readonly Message[], string])[]
     "dd000000020192e7c60000003b010000001101000110103031323334353637383961626364656610001000100212000000ff3f080000000000000000ffffffffffff3f4311000003",
   ],
   [
-    "an answer to a pull",
-    FROM_PEER,
-    [
-      {
-        kind: "pulled",
-        id: 1,
-        status: "ok",
-        entries: [ENTRY],
-        slotsDone: 2,
-        floors: [0, 2 ** 52],
-        cleared: [0, 0],
-        entitled: [true, false],
-        isSame: [true, false],
-        after: "k",
-        isBusy: true,
-      },
-    ],
-    "dd000000020192e6c600000058010000001101001000100110016b1002080000000000000000000000000000304310001100010011000100100110016b80010000000000304340efbeadde8000008056febc78421001100110026869104d402c0100001001",
-  ],
-  [
     "a probe with an update",
     FROM_GOSSIP,
     [
@@ -235,15 +208,7 @@ const FRAMES: readonly (readonly [string, Source, readonly Message[], string])[]
     [{ kind: "follow", id: 7, ringId: "0123456789abcdef" as RingId, term: 3, next: 4 }],
     "dd0000000201955007b0303132333435363738396162636465660304",
   ],
-  [
-    "what was invalidated",
-    FROM_PEER,
-    [
-      { kind: "invalidate", id: 7, tags: [[5, 6]], prefixes: [["a:", 7]], taggedVersion: 8 },
-      { kind: "invalidated", id: 7, newest: 9 },
-    ],
-    "dd0000000301953707919205069192a2613a070893380709",
-  ],
+  ["what was invalidated", FROM_PEER, [{ kind: "invalidated", id: 7, newest: 9 }], "dd000000020193380709"],
   [
     "a transaction",
     FROM_CLIENT,
@@ -373,8 +338,8 @@ describe("the bytes of the handshake do not change", () => {
     [
       "hello",
       hello,
-      "920096010191a178c3c420000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f98" +
-        "01a163a26731a26e31cb4278bcfe56800000ae3132372e302e302e313a373430300094cd4000680103",
+      "920099010191a178c3c420000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f98" +
+        "01a163a26731a26e31cb4278bcfe56800000ae3132372e302e302e313a373430300094cd4000680103a0c090",
     ],
     [
       "challenge",
@@ -413,10 +378,10 @@ test("the numbers of kinds and error codes do not change", () => {
     "get 1, write 2, scan 3, clear 4, count 5, proxy 48, scanOwned 121, countDatabase 125, command 6, ping 7, got 8, written 9, " +
       "scanned 10, cleared 11, counted 12, commanded 13, failed 14, pong 15, topology 16, topologyUpdate 97, " +
       "read 17, readReply 18, replicate 19, replicated 20, clearReplica 21, " +
-      "clearReplicaReply 22, forward 23, forwarded 24, pull 25, pullNewer 112, pullLoaded 110, pulled 26, pulledSlots 66, catchUp 27, " +
+      "clearReplicaReply 22, forward 23, forwarded 24, pull 25, pullLoaded 110, pulledSlots 66, catchUp 27, " +
       "catchUpReply 28, probe 29, ack 30, probeRequest 31, nack 32, gossip 33, sync 34, departed 116, " +
       "redisAddress 37, publish 38, shardPublish 118, shardListeners 119, post 115, relay 117, poll 113, polled 114, listeners 45, listening 46, overloaded 39, trackSlots 40, trackingSlots 41, trackedChanges 42, memoryInfo 122, buildInfo 120, secrets 43, snapshot 111, keepPlace 85, recover 86, place 44, " +
-      "claim 50, claimed 51, await 90, queue 92, queued 93, invalidateUpTo 57, awaited 91, follow 80, followed 81, release 53, invalidateAll 54, invalidate 55, pendingCutoff 123, invalidateRules 59, invalidateTags 58, invalidated 56, " +
+      "claim 50, claimed 51, queue 92, queued 93, invalidateUpTo 57, follow 80, followed 81, release 53, invalidateAll 54, pendingCutoff 123, invalidateRules 59, invalidateTags 58, invalidated 56, " +
       "promise 60, promised 61, decide 62, askReport 100, report 101, confirm 95, settle 63, " +
       "use 76, purged 70, purgeAck 71, absenceQuery 72, absenceReply 73, used 74, idle 79, pinnedRoom 75, " +
       "stopping 82, forget 83, forgetSlots 84, versionQuery 126, versionReply 127, safetyQuery 77, safetyReply 78",
@@ -429,7 +394,7 @@ test("the numbers of kinds and error codes do not change", () => {
   );
 });
 
-test("messages about part of a collection have their own numbers, and need a capability", () => {
+test("messages about part of a collection have their own numbers", () => {
   const part = Uint8Array.of(7);
   const operation = { opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 };
   const base = { basis: "held", baseVersion: 1, baseOrigin: 2, hadValue: true, operations: [] } as const;
@@ -463,13 +428,13 @@ test("messages about part of a collection have their own numbers, and need a cap
   ];
 
   for (const [code, source, message] of messages) {
-    expect([packMessage(message)[0], capabilityFor(message)]).toEqual([code, "patches"]);
+    expect(packMessage(message)[0]).toBe(code);
     expect(decodeFrame(encodeFrame([message]), source)).toEqual({ ok: true, messages: [message] });
   }
 });
 
 test.each([{}, { isPinned: true, metadata: Uint8Array.of(1) } as const])(
-  "an increment with wantsExpiry and its reply survive forwarding, behind a capability (%#)",
+  "an increment with wantsExpiry and its reply survive forwarding (%#)",
   (more) => {
     const change = { type: "increment", by: 1, ttlMs: 2, wantsExpiry: true, ...more } as const;
     const attempt = { opClient: 1, opSeq: 1, attempt: 1, isDecidedHere: false, notAfter: 0, begunAt: 0 };
@@ -480,14 +445,13 @@ test.each([{}, { isPinned: true, metadata: Uint8Array.of(1) } as const])(
       { kind: "forwarded", id: 1, reply },
     ];
 
-    expect([capabilityFor(messages[0]!), packMessage(reply)]).toEqual(["counter-expiry", [108, 1, 3, 0]]);
+    expect(packMessage(reply)).toEqual([108, 1, 3, 0]);
     expect(decodeFrame(encodeFrame(messages), FROM_PEER)).toEqual({ ok: true, messages });
   },
 );
 
-test("a pull with fingerprints and its reply have their own wire numbers, and reject partial items", () => {
+test("a pull with fingerprints has its own wire number, and rejects partial items", () => {
   const asked = { id: 1, ringId: RING, slots: [7 as Slot], digests: [{ sum: 1, count: 1 }], after: "" };
-  const perSlot = { slotsDone: 0, floors: [], cleared: [], entitled: [], isSame: [] };
   const messagesWith = (bytes: Uint8Array): Message[] => [
     {
       kind: "pull",
@@ -496,15 +460,10 @@ test("a pull with fingerprints and its reply have their own wire numbers, and re
       listing: { fingerprints: [bytes], floors: [3], until: "k" },
     },
     { kind: "pullLoaded", ...asked, listing: { fingerprints: [undefined, bytes], floors: [], until: "" } },
-    {
-      ...{ kind: "pulled", id: 1, status: "ok", entries: [ENTRY], ...perSlot, after: "k", isBusy: false },
-      differences: { unlisted: asked.slots, unmatched: bytes },
-    },
   ];
   const messages = messagesWith(new Uint8Array(4_800).fill(9));
 
-  expect(messages.map((message) => packMessage(message)[0])).toEqual([87, 88, 89]);
-  expect(new Set(messages.map(capabilityFor))).toEqual(new Set(["fingerprints"]));
+  expect(messages.map((message) => packMessage(message)[0])).toEqual([87, 88]);
   expect(decodeFrame(encodeFrame(messages), FROM_PEER)).toEqual({ ok: true, messages });
   for (const message of messages)
     expect(costOf(message).bytes).toBeGreaterThan(encodeFrame([message]).length);
@@ -512,16 +471,15 @@ test("a pull with fingerprints and its reply have their own wire numbers, and re
     expect(decodeFrame(encodeFrame([message]), FROM_PEER).ok).toBe(false);
 });
 
-test("a pong with a lane has its own wire number, and loses the lane for a released client", () => {
+test("a pong with a lane has its own wire number", () => {
   const plain = { kind: "pong", sentMs: 1, monoMs: 2, wallMs: 3 } as const;
   const pong = { ...plain, lane: { stride: 512, offset: 8 } };
 
   expect(packMessage(pong)).toEqual([102, 1, 2, 3, [512, 8]]);
   expect(decodeFrame(encodeFrame([pong]), FROM_PEER)).toEqual({ ok: true, messages: [pong] });
-  expect(downgradeFor({ remote: { capabilities: [] } } as never, pong)).toStrictEqual(plain);
 });
 
-test("a promise gets its own wire number and capability when it lists stored versions", () => {
+test("a promise gets its own wire number when it lists stored versions", () => {
   const read = {
     id: 1,
     status: "ok",
@@ -537,6 +495,5 @@ test("a promise gets its own wire number and capability when it lists stored ver
   const message = { ...plain, history };
 
   expect(packMessage(message)).toEqual([103, ...packMessage(plain).slice(1), [[[[8, 41]], []], 5, 7, ""]]);
-  expect(capabilityFor(message)).toBe("write-histories");
   expect(decodeFrame(encodeFrame([message]), FROM_PEER)).toEqual({ ok: true, messages: [message] });
 });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { packValue } from "../../../src/wire/codec.ts";
 import {
+  CAPABILITIES,
   checkHello,
   commonProtocol,
   decodeHandshake,
@@ -48,7 +49,7 @@ const HELLO: Hello = {
 };
 
 function speaking(identity: Identity, protocolMin = 1, protocolMax = 1): Introduction {
-  return { protocolMin, protocolMax, identity };
+  return { protocolMin, protocolMax, identity, capabilities: CAPABILITIES };
 }
 
 describe("decodeHandshake", () => {

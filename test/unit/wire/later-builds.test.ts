@@ -5,7 +5,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { IS_WARM } from "../../../src/core/messages/capabilities.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, unpackValue } from "../../../src/wire/codec.ts";
 import { columnsOf } from "../../../src/wire/columnar-messages.ts";
@@ -16,7 +15,6 @@ import {
   encodeHandshake,
   encodeWelcome,
   type Identity,
-  listedCapabilities,
   ringIdentity,
 } from "../../../src/wire/handshake.ts";
 import { allowedFrom, packMessage, type Source } from "../../../src/wire/schema.ts";
@@ -200,12 +198,4 @@ describe("A handshake of a later build", () => {
 
     expect(decodeHandshake(packValue([4, [99, "Not on a Monday", ...ADDED]]))).toEqual(refused);
   });
-});
-
-test("This build's capabilities are no more, and no longer, than the first release takes", () => {
-  // IS_WARM is announced like a capability, but describes one process, so CAPABILITIES does not list it.
-  const all = listedCapabilities([...CAPABILITIES, IS_WARM]);
-
-  expect(all.length).toBeLessThanOrEqual(32);
-  expect(all.filter((name) => Buffer.byteLength(name) > 32)).toEqual([]);
 });

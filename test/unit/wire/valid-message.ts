@@ -287,32 +287,12 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     digests: listOf(shaped({ sum: count, count: uint32 }), 1024),
     after: text,
   },
-  pullNewer: {
-    id: uint32,
-    ringId,
-    slots: slots(1024),
-    digests: listOf(shaped({ sum: count, count: uint32 }), 1024),
-    after: text,
-    since: count,
-  },
   pullLoaded: {
     id: uint32,
     ringId,
     slots: slots(1024),
     digests: listOf(shaped({ sum: count, count: uint32 }), 1024),
     after: text,
-  },
-  pulled: {
-    id: uint32,
-    status: among("ok", "ring"),
-    entries: listOf(entry, 1000),
-    slotsDone: isInteger(0, 1024),
-    floors: listOf(count, 1024),
-    cleared: listOf(count, 1024),
-    entitled: listOf(boolean, 1024),
-    isSame: listOf(boolean, 1024),
-    after: text,
-    isBusy: boolean,
   },
   pulledSlots: {
     id: uint32,
@@ -393,7 +373,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   },
   polled: {
     id: uint32,
-    status: among("ok", "lost", "unsupported", "full"),
+    status: among("ok", "lost", "full"),
     items: listOf(
       shaped({
         type: among("set", "delete", "expire", "evict", "message", "gap"),
@@ -431,7 +411,6 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     expiresAt: millis,
     version: count,
   },
-  await: { id: uint32, key, tag: uint32, waitMs: millis, notAfter: millis },
   queue: { id: uint32, key, tag: uint32, arrivedAt: millis, waitMs: millis, notAfter: millis },
   queued: { id: uint32, status: among("free", "first", "behind") },
   invalidateUpTo: {
@@ -441,7 +420,6 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     version: count,
     notAfter: millis,
   },
-  awaited: { id: uint32, isTurn: boolean, format, value: bytes, version: count },
   follow: { id: uint32, ringId: or(ringId, none), term: uint32, next: count },
   confirm: { id: uint32, upTo: count, lacking: listOf(count, 1024), namedBefore: count },
   use: { id: uint32, keys: packedList(6) },
@@ -455,12 +433,6 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   },
   release: { id: uint32, key, version: positive, restMs: millis },
   invalidateAll: { id: uint32, tags: listOf(uint32, 1000), prefixes: listOf(text, 1000), notAfter: millis },
-  invalidate: {
-    id: uint32,
-    tags: listOf(pairOf(uint32, positive), 1000),
-    prefixes: listOf(pairOf(text, positive), 1000),
-    taggedVersion: count,
-  },
   pendingCutoff: {
     origin: uint32,
     id: uint32,

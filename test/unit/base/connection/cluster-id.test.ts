@@ -1,11 +1,9 @@
-import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   areRivals,
   familyOf,
   foundedMsOf,
   isSameSplit,
-  outranks,
   restartedId,
   successorId,
 } from "../../../../src/base/connection/cluster-id.ts";
@@ -15,12 +13,6 @@ const CHILD = successorId("bbbbbbbb22222222", ORIGINAL, 1_000);
 const GRANDCHILD = successorId("cccccccc33333333", CHILD, 2_000);
 
 describe("cluster IDs", () => {
-  test("a successor outranks its parent, even if its founder's clock is behind", () => {
-    expect(outranks(CHILD, ORIGINAL)).toBe(true);
-    expect(outranks(successorId("cccccccc33333333", CHILD, 5), CHILD)).toBe(true);
-    expect(outranks(ORIGINAL, CHILD)).toBe(false);
-  });
-
   test("a successor names only its direct parent, and has a new family, so old snapshots are not loaded", () => {
     expect([isSameSplit(GRANDCHILD, CHILD), isSameSplit(GRANDCHILD, ORIGINAL)]).toEqual([true, false]);
     expect(familyOf(CHILD)).not.toBe(familyOf(ORIGINAL));
@@ -36,16 +28,5 @@ describe("cluster IDs", () => {
 
     expect([familyOf(restarted), foundedMsOf(restarted)]).toEqual([familyOf(CHILD), 1_000]);
     expect(restarted).not.toBe(CHILD);
-  });
-
-  test("exactly one of two rivals prevails", () => {
-    const rival = fc.tuple(fc.constantFrom(ORIGINAL, CHILD, GRANDCHILD), fc.integer({ min: 0, max: 3 }));
-    const property = fc.property(rival, rival, ([parentA, secondsA], [parentB, secondsB]) => {
-      const a = successorId("eeeeeeee55555555", parentA, secondsA * 1_000);
-      const b = successorId("ffffffff66666666", parentB, secondsB * 1_000);
-      expect(outranks(a, b)).toBe(!outranks(b, a));
-    });
-
-    fc.assert(property, { seed: 1 });
   });
 });

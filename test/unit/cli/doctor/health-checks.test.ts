@@ -92,7 +92,11 @@ describe("diagnose", () => {
       look(5_000, { n1: store({ evictionsTotal: 50 }) }),
       /n1 is full: it evicts 10 entries/,
     ],
-    ["an earlier build", look(5_000, { n1: { lacking: { loads: [IDS[1]!] } } }), /n2 runs an earlier build/],
+    [
+      "the previous release",
+      look(5_000, { n1: { lacking: { "protocol-2": [IDS[1]!] } } }),
+      /n2 still runs the previous release/,
+    ],
     ["different options", look(5_000, { n1: { replicas: 2 } }), /n1 2, n2 3, n3 3/],
     [
       "different recover modes",

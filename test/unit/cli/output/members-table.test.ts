@@ -49,6 +49,7 @@ function status(id: string, members: readonly MemberStatus[], patch: Partial<Nod
     },
     copied: { entriesTotal: 0, bytesTotal: 0, largest: { entries: 0, bytes: 0, ms: 0 } },
     slotsWarming: 0,
+    lacking: {},
     slotsUnderReplicated: 0,
     hints: { count: 0, bytes: 0 },
     pending: 0,
@@ -102,7 +103,7 @@ describe("renderMembers", () => {
     expect(second).toBe("node-2  stopped");
   });
 
-  test("lists each node's build and the disabled features during an upgrade", () => {
+  test("lists each node's build during an upgrade", () => {
     const members = [
       member("node-1", { build: "0.2.0+abc" }),
       member("node-2"),
@@ -110,23 +111,17 @@ describe("renderMembers", () => {
       member("node-4", { liveness: "dead", isReachable: false }),
       member("node-5", { build: "0.2.0+abc" }),
     ];
-    const [old, dead] = [["node-2", "node-3"] as MemberId[], "node-4" as MemberId];
-    const lacking = { loads: [...old, dead], exact: [...old, dead], later: [old[0]!], unheard: [dead] };
 
-    const lines = renderMembers(viewOf(status("node-1", members, { lacking })));
+    const lines = renderMembers(viewOf(status("node-1", members)));
 
-    expect(lines.slice(-4, -1)).toEqual([
-      "BUILDS: node-1, node-5 on 0.2.0+abc; node-2, node-3 on an earlier build",
-      "UPGRADE node-2, node-3: without loading, tags and stale values, atomic conditional writes until then",
-      "UPGRADE node-2: without later until then",
+    expect(lines.slice(-2, -1)).toEqual([
+      "BUILDS: node-1, node-5 on 0.2.0+abc; node-2, node-3 on an unknown build",
     ]);
   });
 
   test("omits the builds when all are equal or none is reported", () => {
     const build = "0.2.0+abc";
-    const same = status("node-1", [member("node-1", { build }), member("node-2", { build })], {
-      lacking: {},
-    });
+    const same = status("node-1", [member("node-1", { build }), member("node-2", { build })]);
 
     expect(renderMembers(viewOf(same))).toHaveLength(6);
     expect(renderMembers(viewOf(status("node-1", [member("node-1"), member("node-2")])))).toHaveLength(6);

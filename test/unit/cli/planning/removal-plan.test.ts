@@ -27,7 +27,6 @@ describe("planRemoval", () => {
     ["the only copy", ringOf("..x", { replicas: 1 }), "evict n3", /33\.\d ?% of the keys have no copy/],
     ["a lost majority", ringOf(".xx"), "force recover n2 n3", /the cache is emptied/],
     ["exactly half", ringOf("..xx", { replicas: 2 }), "force recover n3 n4", /keys that n1 holds in sync/],
-    ["an earlier release", ringOf(".xx", { lacking: { recovery: [] } }), "force evict n2 n3", /old value/],
   ])("plans for %s", (_, status, steps, loss) => {
     const plan = planRemoval(status, "n3", hashes);
 

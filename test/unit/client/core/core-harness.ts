@@ -360,8 +360,6 @@ export function usualAnswer(request: Request): ClientReply {
     case "invalidateUpTo":
     case "invalidateTags":
       return { kind: "written", id, outcome: 1 };
-    case "await":
-      return { kind: "awaited", id, isTurn: false, format: 0, value: new Uint8Array(0), version: 0 };
     case "write":
       return { kind: "written", id, outcome: true };
     case "scan":

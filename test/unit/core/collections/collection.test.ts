@@ -7,9 +7,9 @@ import { decodeValue } from "../../../../src/client/values/value-codec.ts";
 import { Collection } from "../../../../src/core/collections/collection.ts";
 import {
   COLLECTION_KINDS,
+  COLLECTION_MEMBERS_MAX,
   type CollectionKind,
   fieldPayload,
-  LEGACY_MEMBERS_MAX,
   type MemberRecord,
   NO_PAYLOAD,
   packRecords,
@@ -263,7 +263,9 @@ describe("A batch of edits", () => {
   });
 
   test("refuses a new member of a full collection, and still changes and removes members", () => {
-    const full = Array.from({ length: LEGACY_MEMBERS_MAX }, (_, index) => recordOf("hash", String(index)));
+    const full = Array.from({ length: COLLECTION_MEMBERS_MAX }, (_, index) =>
+      recordOf("hash", String(index)),
+    );
     const edits = [
       editOf("hash", "put", ["new"]),
       editOf("hash", "increment", ["7"], 4),

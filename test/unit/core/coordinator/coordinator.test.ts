@@ -6,9 +6,8 @@ import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
 import type { Forward } from "../../../../src/core/messages/forwarding.ts";
 import type { WriteRequest } from "../../../../src/core/messages/requests.ts";
-import type { Change } from "../../../../src/core/messages/values.ts";
 import { NOT_ALONE } from "../../../../src/core/read/reads.ts";
-import { asPinned, withMetadata } from "../../../../src/core/shared/entry-metadata.ts";
+import { asPinned } from "../../../../src/core/shared/entry-metadata.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../../support/first-try.ts";
 import { at, entry, version } from "../fixture.ts";
@@ -174,23 +173,6 @@ describe("Coordinator.get", () => {
 });
 
 describe("Coordinator.write", () => {
-  test.each([
-    ["does not know them", false, "Cannot keep tags and stale values: b must be upgraded first"],
-    ["has not been reached yet", true, "Cannot keep tags and stale values: nothing has been heard of b yet"],
-  ])(
-    "rejects entry metadata when a member %s, and reports whether another node may accept it",
-    (_why, elsewhere, message) => {
-      const trio = new Trio(hashes);
-      trio.a.change.lacking = ["b" as MemberId];
-      trio.a.change.hasPaxos = elsewhere;
-      const value = withMetadata(bytes("v"), 1, { staleMs: 0, loadMs: 0, tags: [] });
-
-      const id = trio.write(trio.keyOf("a"), { ...setTo(""), value, format: 0 } as Change);
-
-      expect(trio.reply(id)).toMatchObject({ code: "ERR_UNSUPPORTED", message, elsewhere, applied: "no" });
-    },
-  );
-
   test("forwards to the first reachable replica, and relays its reply, when this node is no replica", () => {
     const trio = new Trio(hashes, FIVE);
     const key = foreignKey(trio);

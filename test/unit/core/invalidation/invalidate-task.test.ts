@@ -1,7 +1,7 @@
 import { beforeAll, expect, test } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
-import type { Invalidate } from "../../../../src/core/messages/replicas.ts";
+import type { InvalidateRules } from "../../../../src/core/messages/replicas.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { Trio } from "../trio.ts";
 
@@ -20,9 +20,9 @@ function invalidating() {
   trio.deliver();
   const sent = (step: "query" | "rules") =>
     trio.sent
-      .map(({ message }) => message as Invalidate)
+      .map(({ message }) => message as InvalidateRules)
       .filter(({ tags }) => tags?.length === (step === "query" ? 0 : 1));
-  const answer = (message: Invalidate | undefined): void => {
+  const answer = (message: InvalidateRules | undefined): void => {
     for (const peer of ["b", "c"] as MemberId[])
       trio.coordinator.invalidated(peer, { kind: "invalidated", id: message!.id, newest: 0 }, trio.now);
     trio.deliver();

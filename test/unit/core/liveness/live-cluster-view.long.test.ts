@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
 import type { LiveClusterView } from "../../../../src/core/liveness/live-cluster-view.ts";
+import { PROTOCOL_MAX } from "../../../../src/core/messages/protocol.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { sent } from "../fixture.ts";
 import { MiniCluster } from "../mini-cluster.ts";
@@ -12,21 +13,18 @@ beforeAll(async () => {
 });
 
 describe("LiveClusterView", () => {
-  test("lacking lists the members whose handshake omitted a capability", () => {
+  test("speaks, allSpeak and lacking follow a member's rollback and upgrade", () => {
     const cluster = MiniCluster.settled(hashes, ["a", "b", "c"]);
     const { view } = cluster.nodes.get("a")!.core;
-    const introduce = (capabilities: readonly string[]) => {
-      const link = { kind: "link", member: "b" as MemberId, path: "peer" } as const;
-      cluster.input("a", { ...link, isUp: false });
-      cluster.input("a", { ...link, isUp: true, capabilities });
+    const member = "b" as MemberId;
+    const answersAfter = (protocol: number) => {
+      cluster.input("a", { kind: "link", member, path: "peer", isUp: false });
+      cluster.input("a", { kind: "link", member, path: "peer", isUp: true, protocol });
+      return [view.speaks(member, PROTOCOL_MAX), view.allSpeak(PROTOCOL_MAX), view.lacking(PROTOCOL_MAX)];
     };
 
-    const before = view.lacking("flying");
-    introduce(["swimming"]);
-    const meanwhile = view.lacking("flying");
-    introduce(["swimming", "flying"]);
-
-    expect([before, meanwhile, view.lacking("flying")]).toEqual([[], ["b"], []]);
+    expect(answersAfter(PROTOCOL_MAX - 1)).toEqual([false, false, ["b"]]);
+    expect(answersAfter(PROTOCOL_MAX)).toEqual([true, true, []]);
   });
 
   test("isFullRestart is false on a new member when all old members have left but still run", () => {

@@ -5,7 +5,7 @@ import { loadHashes } from "../../../../src/io/hashes.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
 test("A load in mode async is not stored when its coordinator has missed a delete", async () => {
-  const trio = new Trio(await loadHashes(), undefined, { hasPaxos: true });
+  const trio = new Trio(await loadHashes());
   const key = trio.keyOf("a");
   trio.write(key, setTo("stale"));
   const base = trio.entryIn("a", key)!;

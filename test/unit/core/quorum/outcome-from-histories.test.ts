@@ -63,14 +63,6 @@ test("a retried increment returns its first result when anti-entropy completed t
 test.each<[string, (trio: Trio) => void]>([
   ["does not answer", (trio) => trio.lose("c")],
   ["has incomplete records", (trio) => trio.node("c").operations.markUnrecorded(SLOT, trio.now.monoMs)],
-  [
-    "lists no versions, like an earlier release",
-    (trio) => {
-      const { acceptor } = trio.node("c");
-      const promise = acceptor.promise.bind(acceptor);
-      acceptor.promise = (request, now) => promise(request, now, false);
-    },
-  ],
 ])("a retried increment fails with applied: maybe when a needed replica %s", (_condition, spoil) => {
   const trio = storing({ a: [1], b: [2], c: [3] });
   spoil(trio);
@@ -89,7 +81,6 @@ test.each([
 
 test("a retried delete returns true when only one replica stored its tombstone, and has dropped it", () => {
   const trio = new Trio(hashes, ["a", "b"], { replicas: 2 });
-  for (const { change } of trio.nodes.values()) change.hasPurgeLogs = true;
   trio.put("a", entry({ version: version(1) }));
   const tombstone = entry({ version: version(2), value: undefined, format: 0, ...OPERATION });
   const { replica, ring, store, purges } = trio.node("b");

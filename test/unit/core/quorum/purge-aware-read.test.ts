@@ -18,7 +18,6 @@ const SLOT = slotOfKey(KEY);
 /** Stores a key on `holders`. Member b lacks it, and has evicted newer versions from the same slot. */
 function trioWith(holders: readonly string[], { isPinned = false } = {}) {
   const trio = new Trio(hashes);
-  for (const { change } of trio.nodes.values()) change.hasPurgeLogs = true;
   const content = { format: 1, value: Uint8Array.of(1) } as const;
   const held = entry({ version: version(1), ...(isPinned ? asPinned(content) : content) });
   for (const holder of holders) trio.put(holder, held);

@@ -16,12 +16,6 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-/** Both write engines, each with the message kind by which it asks the current replicas about a retry. */
-const ENGINES = [
-  { hasPaxos: true, kind: "promise" },
-  { hasPaxos: false, kind: "read" },
-] as const;
-
 const reads = (trio: Trio, member: string, kind: "read" | "promise" = "read") =>
   trio.sent.filter(({ to, message }) => to === member && message.kind === kind).length;
 
@@ -60,18 +54,15 @@ describe("ReadRound", () => {
     expect(trio.reply(id)?.kind).toBe("got");
   });
 
-  test.each(ENGINES)(
-    "passes on that a retried write began before this process (Paxos: $hasPaxos)",
-    ({ hasPaxos, kind }) => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
-      trio.write("k", setTo("v"), { attempt: 2, begunAt: 1 });
+  test("passes on that a retried write began before this process", () => {
+    const trio = new Trio(hashes);
+    trio.write("k", setTo("v"), { attempt: 2, begunAt: 1 });
 
-      const asked = trio.sent.flatMap(({ message }) => (message.kind === kind ? [message.begunAt] : []));
+    const asked = trio.sent.flatMap(({ message }) => (message.kind === "promise" ? [message.begunAt] : []));
 
-      expect(asked.length).toBeGreaterThan(0);
-      expect(new Set(asked)).toEqual(new Set([1]));
-    },
-  );
+    expect(asked.length).toBeGreaterThan(0);
+    expect(new Set(asked)).toEqual(new Set([1]));
+  });
 
   test("a default read briefly waits for the last replica when another may have evicted a newer value", () => {
     const trio = new Trio(hashes);
@@ -248,57 +239,46 @@ describe("ReadRound", () => {
       expect(trio.entryIn("b", key)).toBeUndefined();
     });
 
-    test.each(ENGINES)(
-      "does not repeat a write that a former replica knows (Paxos: $hasPaxos)",
-      ({ hasPaxos }) => {
-        const { trio, key } = changedRing({ hasPaxos });
+    test("does not repeat a write that a former replica knows", () => {
+      const { trio, key } = changedRing();
+      trio
+        .node("d")
+        .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, wasInSync: true });
+      trio.put("a", valued(key, "later", 2));
+
+      const id = trio.write(key, setTo("again"), again);
+      trio.run(2_000);
+
+      expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
+      expect(new TextDecoder().decode(trio.entryIn("a", key)?.value)).toBe("later");
+    });
+
+    test("treats a first attempt as a retry after a ring change", () => {
+      const trio = new Trio(hashes, ["a", "b", "c", "d", "e"]);
+      const key = trio.keyOf("b", "a", "c");
+      trio.run(1_000);
+      trio.held.add("b").add("c");
+      const increment = { type: "increment", by: 1, ttlMs: 0 } as const;
+      const id = trio.write(key, increment, { opSeq: 50, begunAt: 800, isDecidedHere: true });
+      goOnUnder(trio, key, ["a", "d", "e"]);
+      // A second attempt succeeded on other nodes, and another increment followed it.
+      for (const member of ["b", "c"])
         trio
-          .node("d")
-          .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, wasInSync: true });
-        trio.put("a", valued(key, "later", 2));
+          .node(member)
+          .operations.record(7, 50, { version: version(1), attempt: 2, number: 1, wasInSync: true });
+      for (const member of ["d", "e"])
+        trio.put(
+          member,
+          entry({ key, version: version(2), value: new TextEncoder().encode("2"), format: 3 }),
+        );
 
-        const id = trio.write(key, setTo("again"), again);
-        trio.run(2_000);
+      trio.coordinator.ringChanged(trio.now);
+      for (const member of ["b", "c"]) trio.release(member);
+      trio.run(2_000);
 
-        expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
-        expect(new TextDecoder().decode(trio.entryIn("a", key)?.value)).toBe("later");
-        // Only a holds that value, so the prepare phase writes it back under its ballot.
-        if (!hasPaxos) expect(trio.entryIn("a", key)?.version).toBe(version(2));
-      },
-    );
-
-    test.each(ENGINES)(
-      "treats a first attempt as a retry after a ring change (Paxos: $hasPaxos)",
-      ({ hasPaxos }) => {
-        const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], { hasPaxos });
-        const key = trio.keyOf("b", "a", "c");
-        trio.run(1_000);
-        trio.held.add("b").add("c");
-        const increment = { type: "increment", by: 1, ttlMs: 0 } as const;
-        const id = trio.write(key, increment, { opSeq: 50, begunAt: 800, isDecidedHere: true });
-        goOnUnder(trio, key, ["a", "d", "e"]);
-        // A second attempt succeeded on other nodes, and another increment followed it.
-        for (const member of ["b", "c"])
-          trio
-            .node(member)
-            .operations.record(7, 50, { version: version(1), attempt: 2, number: 1, wasInSync: true });
-        for (const member of ["d", "e"])
-          trio.put(
-            member,
-            entry({ key, version: version(2), value: new TextEncoder().encode("2"), format: 3 }),
-          );
-
-        trio.coordinator.ringChanged(trio.now);
-        for (const member of ["b", "c"]) trio.release(member);
-        trio.run(2_000);
-
-        // Only Paxos learns the outcome from the key's previous replicas. Neither engine increments again.
-        const expected = hasPaxos ? { kind: "written", outcome: 1 } : { kind: "failed", applied: "maybe" };
-        expect(trio.reply(id)).toMatchObject(expected);
-        expect(new TextDecoder().decode(trio.entryIn("d", key)?.value)).toBe("2");
-        if (!hasPaxos) expect(trio.entryIn("d", key)?.version).toBe(version(2));
-      },
-    );
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 1 });
+      expect(new TextDecoder().decode(trio.entryIn("d", key)?.value)).toBe("2");
+    });
 
     test("consults the coordinator's own record of the write when it has just lost the slot", () => {
       const trio = new Trio(hashes, ["a", "b", "c", "d", "e"]);
@@ -319,19 +299,16 @@ describe("ReadRound", () => {
       expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
     });
 
-    test.each(ENGINES)(
-      "asks no former replica if the write began after the ring change had ended (Paxos: $hasPaxos)",
-      ({ hasPaxos, kind }) => {
-        const { trio, key } = changedRing({ hasPaxos });
-        trio.a.change.peersAheadMs = 0;
-        trio.a.slots.settledMs = 940;
+    test("asks no former replica if the write began after the ring change had ended", () => {
+      const { trio, key } = changedRing();
+      trio.a.change.peersAheadMs = 0;
+      trio.a.slots.settledMs = 940;
 
-        trio.write(key, setTo("again"), { ...again, begunAt: 950 });
+      trio.write(key, setTo("again"), { ...again, begunAt: 950 });
 
-        expect(reads(trio, "b", kind)).toBe(1);
-        expect(trio.sent.filter(({ to }) => to === "d" || to === "e")).toEqual([]);
-      },
-    );
+      expect(reads(trio, "b", "promise")).toBe(1);
+      expect(trio.sent.filter(({ to }) => to === "d" || to === "e")).toEqual([]);
+    });
 
     test("fences earlier attempts on the former replicas", () => {
       const { trio, key } = changedRing();

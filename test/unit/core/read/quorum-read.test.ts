@@ -6,7 +6,7 @@ import type { Replicate } from "../../../../src/core/messages/replicas.ts";
 import { PROMISE_MS } from "../../../../src/core/shared/failover-timing.ts";
 import { invalidatedEntryOf } from "../../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
-import { at, entry, type FixtureOptions, SELF, version } from "../fixture.ts";
+import { at, entry, SELF, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
 let hashes: Hashes;
@@ -166,22 +166,9 @@ describe("QuorumRead", () => {
     },
   );
 
-  test("get misses at once if a replica without an eviction log evicted the key and the third is still copying", () => {
-    const trio = new Trio(hashes);
-    const key = trio.keyOf("a", "b");
-    trio.put("a", valued(key, "v", 1));
-    trio.node("b").store.raiseFloor(slotOfKey(key), version(1));
-    const { slots, ring, view } = trio.node("c");
-    slots.reset();
-    slots.adopt(ring, view.self, false);
-
-    expect(textOf(trio.reply(trio.get(key)))).toBeUndefined();
-  });
-
   test("a background repair gives a value to a replica that rejects its version, even if that replica is slow", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a", "b");
-    trio.a.change.hasPurgeLogs = true;
     for (const member of ["a", "b"]) trio.put(member, valued(key, "v", 1));
     trio.node("c").purges.inherit(slotOfKey(key), version(5));
     trio.isLost = (to, message) => to === "c" && message.kind === "promise";
@@ -253,15 +240,12 @@ describe("QuorumRead", () => {
   });
 
   describe("when the newest version is that of an abandoned attempt", () => {
-    // Each engine has its own way to write the hidden version again.
-    const ENGINES = [{ hasPaxos: true }, { hasPaxos: false }];
-
     /**
      * Replica c holds an abandoned version of operation 4:2. a and b know that a retry succeeded as version
      * 2.
      */
-    function withDeadVersion(options: FixtureOptions = {}): Trio {
-      const trio = new Trio(hashes, undefined, options);
+    function withDeadVersion(): Trio {
+      const trio = new Trio(hashes);
       for (const member of ["a", "b"]) {
         const done = entry({
           opClient: 4,
@@ -286,8 +270,8 @@ describe("QuorumRead", () => {
       return trio;
     }
 
-    test.each(ENGINES)("returns the hidden value, and rewrites it with a higher version %j", (engine) => {
-      const trio = withDeadVersion(engine);
+    test("returns the hidden value, and rewrites it with a higher version", () => {
+      const trio = withDeadVersion();
       trio.lost.add("b");
 
       const id = trio.get("k");
@@ -297,79 +281,50 @@ describe("QuorumRead", () => {
       expect(trio.entryIn("c", "k")?.version).toBeGreaterThan(version(9));
     });
 
-    test.each(ENGINES)(
-      "returns the acknowledged value even after a late hint repeats the first attempt %j",
-      (engine) => {
-        const trio = new Trio(hashes, undefined, engine);
-        const operation = { opClient: 4, opSeq: 2 } as const;
-        const first = entry({ ...valued("k", "written", 2), ...operation, opAttempt: 1 });
-        const next = valued("k", "acknowledged", 5);
-        for (const member of ["a", "b"]) {
-          const { replica, replicate } = trio.node(member);
-          const completion = { ...first, opAttempt: 3 };
-          replica.replicate(replicate({ entry: completion }), SELF, trio.now);
-          // The first attempt's entry arrives late, by hinted handoff from another replica.
-          replica.replicate(replicate({ entry: first, purpose: "hint" }), SELF, trio.now);
-          replica.replicate(replicate({ entry: next }), SELF, trio.now);
-        }
-        const { replica, replicate } = trio.node("c");
-        const abandoned = { ...valued("k", "written", 9), ...operation, opAttempt: 2 };
-        expect(replica.replicate(replicate({ entry: abandoned }), SELF, trio.now).status).toBe("stored");
-        trio.lost.add("b");
-
-        const id = trio.get("k");
-        trio.run(1_000);
-
-        expect(textOf(trio.reply(id))).toBe("acknowledged");
-      },
-    );
-
-    test.each(ENGINES)(
-      "rewrites the hidden value when the first attempt stored it and the third completed it %j",
-      (engine) => {
-        const trio = new Trio(hashes, undefined, engine);
-        const operation = { opClient: 4, opSeq: 2 } as const;
-        const first = entry({ ...valued("k", "done", 2), ...operation, opAttempt: 1 });
-        for (const member of ["a", "b"]) {
-          const { replica, replicate } = trio.node(member);
-          replica.replicate(replicate({ entry: first }), SELF, trio.now);
-          const completion = { ...first, opAttempt: 3 };
-          expect(replica.replicate(replicate({ entry: completion }), SELF, trio.now).status).toBe("stored");
-        }
-        const { replica, replicate } = trio.node("c");
-        const abandoned = { ...valued("k", "dead", 9), ...operation, opAttempt: 2 };
-        replica.replicate(replicate({ entry: abandoned }), SELF, trio.now);
-        trio.lost.add("b");
-
-        const id = trio.get("k");
-        trio.run(1_000);
-
-        expect(textOf(trio.reply(id))).toBe("done");
-        expect(trio.entryIn("c", "k")?.version).toBe(trio.entryIn("a", "k")?.version);
-      },
-    );
-
-    test("without Paxos, never restores the hidden value over a concurrent write", () => {
-      const trio = withDeadVersion({ hasPaxos: false });
+    test("returns the acknowledged value even after a late hint repeats the first attempt", () => {
+      const trio = new Trio(hashes);
+      const operation = { opClient: 4, opSeq: 2 } as const;
+      const first = entry({ ...valued("k", "written", 2), ...operation, opAttempt: 1 });
+      const next = valued("k", "acknowledged", 5);
+      for (const member of ["a", "b"]) {
+        const { replica, replicate } = trio.node(member);
+        const completion = { ...first, opAttempt: 3 };
+        replica.replicate(replicate({ entry: completion }), SELF, trio.now);
+        // The first attempt's entry arrives late, by hinted handoff from another replica.
+        replica.replicate(replicate({ entry: first, purpose: "hint" }), SELF, trio.now);
+        replica.replicate(replicate({ entry: next }), SELF, trio.now);
+      }
+      const { replica, replicate } = trio.node("c");
+      const abandoned = { ...valued("k", "written", 9), ...operation, opAttempt: 2 };
+      expect(replica.replicate(replicate({ entry: abandoned }), SELF, trio.now).status).toBe("stored");
       trio.lost.add("b");
-      const { replica } = trio.a;
-      const replicate = replica.replicate.bind(replica);
-      let isOvertaken = false;
-      replica.replicate = (message, from, now) => {
-        const isRevival = message.entry.value !== undefined && message.entry.version > version(9);
-        if (isRevival && !isOvertaken) {
-          isOvertaken = true;
-          const acked = valued("k", "acknowledged", 5);
-          for (const member of ["a", "b"]) trio.put(member, acked);
-        }
-        return replicate(message, from, now);
-      };
 
       const id = trio.get("k");
       trio.run(1_000);
 
-      expect(isOvertaken).toBe(true);
       expect(textOf(trio.reply(id))).toBe("acknowledged");
+    });
+
+    test("rewrites the hidden value when the first attempt stored it and the third completed it", () => {
+      const trio = new Trio(hashes);
+      const operation = { opClient: 4, opSeq: 2 } as const;
+      const first = entry({ ...valued("k", "done", 2), ...operation, opAttempt: 1 });
+      for (const member of ["a", "b"]) {
+        const { replica, replicate } = trio.node(member);
+        replica.replicate(replicate({ entry: first }), SELF, trio.now);
+        const completion = { ...first, opAttempt: 3 };
+        expect(replica.replicate(replicate({ entry: completion }), SELF, trio.now).status).toBe("stored");
+      }
+      const { replica, replicate } = trio.node("c");
+      const abandoned = { ...valued("k", "dead", 9), ...operation, opAttempt: 2 };
+      replica.replicate(replicate({ entry: abandoned }), SELF, trio.now);
+      trio.lost.add("b");
+
+      const id = trio.get("k");
+      trio.run(1_000);
+
+      expect(textOf(trio.reply(id))).toBe("done");
+      expect(trio.entryIn("c", "k")?.version).toBe(trio.entryIn("a", "k")?.version);
     });
 
     test("leaves no local version above the majority's newer write", () => {
@@ -392,32 +347,29 @@ describe("QuorumRead", () => {
       expect(textOf(trio.reply(id))).toBe("acknowledged");
     });
 
-    test.each(ENGINES)(
-      "writes back a concurrent write even if that write's retry has set a fence %j",
-      (engine) => {
-        const trio = withDeadVersion(engine);
-        trio.lost.add("b");
-        const { replica, operations } = trio.a;
-        const replicate = replica.replicate.bind(replica);
-        replica.replicate = (message, from, now) => {
-          const reply = replicate(message, from, now);
-          if (reply.status === "fenced" && message.entry.version === version(9)) {
-            trio.put("c", entry({ ...valued("k", "new", 20), opClient: 5, opSeq: 1, opAttempt: 1 }));
-            operations.fence(5, 1, 2);
-          }
-          return reply;
-        };
+    test("writes back a concurrent write even if that write's retry has set a fence", () => {
+      const trio = withDeadVersion();
+      trio.lost.add("b");
+      const { replica, operations } = trio.a;
+      const replicate = replica.replicate.bind(replica);
+      replica.replicate = (message, from, now) => {
+        const reply = replicate(message, from, now);
+        if (reply.status === "fenced" && message.entry.version === version(9)) {
+          trio.put("c", entry({ ...valued("k", "new", 20), opClient: 5, opSeq: 1, opAttempt: 1 }));
+          operations.fence(5, 1, 2);
+        }
+        return reply;
+      };
 
-        const id = trio.get("k");
-        trio.run(1_000);
+      const id = trio.get("k");
+      trio.run(1_000);
 
-        expect(textOf(trio.reply(id))).toBe("new");
-        expect(trio.entryIn("a", "k")?.version).toBe(version(20));
-      },
-    );
+      expect(textOf(trio.reply(id))).toBe("new");
+      expect(trio.entryIn("a", "k")?.version).toBe(version(20));
+    });
 
-    test.each(ENGINES)("returns the hidden write when its retry has fenced one replica %j", (engine) => {
-      const trio = withDeadVersion(engine);
+    test("returns the hidden write when its retry has fenced one replica", () => {
+      const trio = withDeadVersion();
       trio.lost.add("b");
       const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
       for (const member of ["a", "b"]) {
@@ -432,8 +384,8 @@ describe("QuorumRead", () => {
       expect(textOf(trio.reply(id))).toBe("acknowledged");
     });
 
-    test.each(ENGINES)("rewrites the hidden write when its retry has fenced all replicas %j", (engine) => {
-      const trio = withDeadVersion(engine);
+    test("rewrites the hidden write when its retry has fenced all replicas", () => {
+      const trio = withDeadVersion();
       trio.lost.add("b");
       const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
       for (const member of ["a", "b", "c"]) {
@@ -449,8 +401,8 @@ describe("QuorumRead", () => {
       expect(trio.entryIn("c", "k")?.version).toBeGreaterThan(version(9));
     });
 
-    test.each(ENGINES)("does not restore a cleared value %j", (engine) => {
-      const trio = withDeadVersion(engine);
+    test("does not restore a cleared value", () => {
+      const trio = withDeadVersion();
       trio.put("b", entry({ key: "k", version: version(3), value: bytes("cleared"), format: 1 }));
       trio.a.store.clear(slotOfKey("k"), version(4));
       trio.isLost = (to, message) => to === "b" && message.kind === "read";

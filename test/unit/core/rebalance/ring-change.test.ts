@@ -300,7 +300,7 @@ test.each([
     ...[...row.joining].map((id) => member(id, { ringState: "joining", settledRingId: ON_PROBATION })),
   ];
 
-  const plan = planOf(records, 3, NOW, { isGradual: true, hasProbation: true });
+  const plan = planOf(records, 3, NOW);
 
   expect([plan?.members.map(({ id }) => id).join(""), plan?.isHeld === true]).toEqual([
     row.planned,
@@ -309,8 +309,7 @@ test.each([
 });
 
 describe("a gradual shrink", () => {
-  const kept = (records: readonly MemberRecord[]) =>
-    planOf(records, 3, NOW, { isGradual: true })?.members.map(({ id }) => id);
+  const kept = (records: readonly MemberRecord[]) => planOf(records, 3, NOW)?.members.map(({ id }) => id);
   const leavers = [..."cde"].map((id) => member(id, LEAVING));
 
   test("keeps two of three replicas for one change, so that one of them has each acknowledged write", () => {
@@ -326,8 +325,7 @@ describe("a gradual shrink", () => {
 describe("planOf with zone groups", () => {
   const ring = [..."aaabbbccc"].map((zone, index) => member(`n${index}`, { zone }));
   const joining = member("new", { zone: "d", ringState: "joining" });
-  const plan = (records: readonly MemberRecord[], hasZoneGroups = true) =>
-    planOf(records, 3, NOW, { hasZoneGroups, hasProbation: true });
+  const plan = (records: readonly MemberRecord[]) => planOf(records, 3, NOW);
   const grouped = { ...plan([...ring, joining])!.members.at(-1)!, ringState: "active" } as const;
 
   test("admits a node of a small zone and groups it in one change", () => {
@@ -342,20 +340,19 @@ describe("planOf with zone groups", () => {
     expect([held?.isHeld, held?.members.at(-1)?.zone]).toEqual([true, "c"]);
   });
 
-  test("groups nothing while a member is dead or of an older release", () => {
+  test("groups nothing while a member is dead", () => {
     const active = { ...joining, ringState: "active" } as const;
 
-    expect(plan([...ring, active], false)).toBeUndefined();
     expect(plan([...ring, { ...active, liveness: "dead" }])).toBeUndefined();
   });
 
-  test.each([true, false])("keeps a group after a restart from a snapshot, with zone groups %s", (isOn) => {
+  test("keeps a group after a restart from a snapshot", () => {
     const head = { cluster: "", genesisId: "", node: "new", wallMs: 1, members: [formerMemberOf(grouped)] };
     const formerMembers = parseHead(JSON.parse(JSON.stringify(head))).members;
 
     const restarted = initialRecord({ self: member("new"), startsInRing: true, formerMembers });
 
     expect(restarted).toMatchObject({ zone: "c", wanted: { zone: "d" } });
-    expect(plan([...ring, restarted], isOn)).toBeUndefined();
+    expect(plan([...ring, restarted])).toBeUndefined();
   });
 });

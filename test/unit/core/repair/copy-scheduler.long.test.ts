@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
-import type { Pull, PullLoaded, PullNewer } from "../../../../src/core/messages/replicas.ts";
+import type { Pull, PullLoaded } from "../../../../src/core/messages/replicas.ts";
 import { CopyScheduler } from "../../../../src/core/repair/copy-scheduler.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
 import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
@@ -22,7 +22,7 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-type Question = Pull | PullLoaded | PullNewer;
+type Question = Pull | PullLoaded;
 
 function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, keepsSnapshots = false) {
   const nodes = new Map(
@@ -50,8 +50,7 @@ function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, keepsSnapshots = fa
   const deliver = (isHeld: (to: string) => boolean) => {
     for (let batch = sent(a.outbox.take()); batch.length > 0; batch = sent(a.outbox.take())) {
       for (const [to, message] of batch) {
-        if (message.kind !== "pull" && message.kind !== "pullLoaded" && message.kind !== "pullNewer")
-          continue;
+        if (message.kind !== "pull" && message.kind !== "pullLoaded") continue;
         if (isHeld(to)) held.push([to, message]);
         else answer(to, message);
       }

@@ -40,7 +40,6 @@ function makePair(held: Sides<readonly Entry[]>, hashBits = 32): Pair {
 /** Runs anti-entropy. Returns what the copying node then holds, and the keys that it hands off. */
 function copy({ own, source }: Pair, { compares = true } = {}): { held: string[]; hinted: string[] } {
   const hinted = new Set<string>();
-  Object.assign(own.view, { can: () => compares });
   const job = new SlotCopyJob(
     { ...own, load: () => "idle", lags: (_, key) => hinted.add(key), isDead: () => false, copied() {} },
     {
@@ -56,7 +55,8 @@ function copy({ own, source }: Pair, { compares = true } = {}): { held: string[]
       const used = new PackedKeys();
       job.pulled(
         source.view.self,
-        answerPull(pull, { ...source, used, isLegacy: !compares }, "busy"),
+        // Without digests, the source sends whole slots.
+        answerPull(compares ? pull : { ...pull, digests: [] }, { ...source, used }, "busy"),
         at(ms),
       );
       forEachKey(used.bytes, (slot, hash) => own.store.countUse(slot, hash));

@@ -4,12 +4,10 @@ import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import { allSlots, type MemberId, type Slot } from "../../../../src/base/ids.ts";
-import { PURGES } from "../../../../src/core/messages/capabilities.ts";
-import { PULL_ENTRIES_MAX } from "../../../../src/core/messages/limits.ts";
+import { PULLED_RECORDS_MAX } from "../../../../src/core/messages/limits.ts";
 import type { Pull } from "../../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
 import type { CopyJob } from "../../../../src/core/repair/copy-job.ts";
-import { toLegacyReply } from "../../../../src/core/repair/legacy-pull-replies.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
 import { SlotCopyJob } from "../../../../src/core/repair/slot-copy-job.ts";
 import { unpackEntries } from "../../../../src/core/store/packed-records.ts";
@@ -25,7 +23,7 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-function makeCopy(over: Partial<CopyJob> = {}, isLegacy = false) {
+function makeCopy(over: Partial<CopyJob> = {}) {
   const nodes = new Map(MEMBERS.map((id) => [id, makeFixture(hashes, MEMBERS, { self: id as MemberId })]));
   const a = nodes.get("a")!;
   const done: [Slot, number][] = [];
@@ -61,8 +59,8 @@ function makeCopy(over: Partial<CopyJob> = {}, isLegacy = false) {
         if (message.kind !== "pull") continue;
         pulls.push([to, message]);
         if (deaf.includes(to)) continue;
-        const reply = answerPull(message, { ...nodes.get(to)!, isLegacy }, "idle");
-        copy.pulled(to as MemberId, isLegacy ? toLegacyReply(reply, message.slots) : reply, at(ms));
+        const reply = answerPull(message, nodes.get(to)!, "idle");
+        copy.pulled(to as MemberId, reply, at(ms));
       }
     }
   };
@@ -101,19 +99,15 @@ describe("SlotCopyJob", () => {
     expect(store.peek(SLOT, "k")?.version).toBe(version(2));
   });
 
-  test.each([
-    ["hints a value below an earlier source's floor when all nodes log evictions", true, [["b", "k"]]],
-    ["hints no value that it discards, beside a node without that log", false, []],
-  ])("pulled %s", (_, hasLogs, hints) => {
-    const { node, view, store, told, advance } = makeCopy(COMPARISON);
-    vi.spyOn(view, "allSupport").mockImplementation((capability) => hasLogs || capability !== PURGES);
+  test("pulled hints a value below an earlier source's floor", () => {
+    const { node, store, told, advance } = makeCopy(COMPARISON);
     node("b").store.raiseFloor(SLOT, version(2));
     node("c").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
 
     advance(10);
 
-    expect(told).toEqual(hints);
-    expect(store.peek(SLOT, "k") !== undefined).toBe(hasLogs);
+    expect(told).toEqual([["b", "k"]]);
+    expect(store.peek(SLOT, "k")).toBeDefined();
   });
 
   test("notifies the current or an earlier source if it holds an older version", () => {
@@ -364,8 +358,7 @@ describe("SlotCopyJob", () => {
   });
 
   test("keeps a value that one source lacks below its floor, and asks that source why", () => {
-    const { node, store, change, done, advance, queries } = makeCopy();
-    change.hasPurgeLogs = true;
+    const { node, store, done, advance, queries } = makeCopy();
     for (const holder of [store, node("c").store])
       holder.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
     node("b").store.raiseFloor(SLOT, version(5));
@@ -506,20 +499,8 @@ describe("SlotCopyJob", () => {
     expect(sent(outbox.take()).map(([to]) => to)).toEqual([...asked]);
   });
 
-  test.each([
-    ["packed-copies", true],
-    ["nothing", false],
-  ])("advance sends an empty listing to a source that lacks %s: %s", (lacked, hasListing) => {
-    const { view, pulls, advance } = makeCopy();
-    Object.assign(view, { can: (_: MemberId, capability: string) => capability !== lacked });
-
-    advance(10);
-
-    expect(pulls[0]![1].listing !== undefined).toBe(hasListing);
-  });
-
-  test.each([false, true])("pulled copies every kind of entry, in the replies of 0.9.0: %s", (isLegacy) => {
-    const { node, store, advance } = makeCopy({ needed: () => 1 }, isLegacy);
+  test("pulled copies every kind of entry", () => {
+    const { node, store, advance } = makeCopy({ needed: () => 1 });
     forget(node("a"));
     const source = node("b").store;
     const kinds = [
@@ -630,9 +611,9 @@ test.each([
       after: "",
     } as const;
 
-    const entries = unpackEntries(answerPull(pull, { ...source, isLegacy: true }, "busy").records);
+    const entries = unpackEntries(answerPull(pull, source, "busy").records);
 
     expect(entries.length).toBeGreaterThan(0);
-    expect(entries.length).toBeLessThanOrEqual(Math.min(PULL_ENTRIES_MAX, 2 ** 20 / size));
+    expect(entries.length).toBeLessThanOrEqual(Math.min(PULLED_RECORDS_MAX, 2 ** 20 / size));
   },
 );

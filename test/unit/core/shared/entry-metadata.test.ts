@@ -1,9 +1,8 @@
 import fc from "fast-check";
 import { pack, unpack } from "msgpackr";
 import { describe, expect, test } from "vitest";
-import type { Entry, ValueFormat } from "../../../../src/core/messages/values.ts";
+import type { ValueFormat } from "../../../../src/core/messages/values.ts";
 import {
-  asHeldWithoutMetadata,
   bareValue,
   dataVersionOf,
   freshUntil,
@@ -17,7 +16,6 @@ import {
   tagsOf,
   withMetadata,
   withMetadataOf,
-  withoutMetadata,
 } from "../../../../src/core/shared/entry-metadata.ts";
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
@@ -87,48 +85,5 @@ describe("Entry metadata", () => {
     expect(freshUntil({ expiresAt: 1_000, format: 0, value })).toBe(950);
     expect(freshUntil({ expiresAt: 0, format: 0, value })).toBe(0);
     expect(freshUntil({ expiresAt: 1_000, format: 2, value: new Uint8Array(9) })).toBe(1_000);
-  });
-
-  describe("for a node without metadata support", () => {
-    const tags = [{ hash: 1, text: new Uint8Array([116]) }];
-    const value = new Uint8Array([1, 2]);
-    const kept = (over: Partial<Metadata>) => ({
-      format: 0 as ValueFormat,
-      value: withMetadata(value, 2, { staleMs: 100, loadMs: 1, tags: [], ...over }),
-      ttlMs: 150,
-    });
-    const entry = (over: Partial<Metadata>): Entry => {
-      const { ttlMs, ...rest } = kept(over);
-      return {
-        ...rest,
-        key: "k",
-        version: 9,
-        origin: 1,
-        expiresAt: ttlMs,
-        opClient: 0,
-        opSeq: 0,
-        opAttempt: 1,
-      };
-    };
-
-    test("withoutMetadata keeps only the fresh TTL, and returns undefined for tagged or negative entries", () => {
-      expect(withoutMetadata(kept({}))).toEqual({ format: 2, value, ttlMs: 50 });
-      expect(withoutMetadata(kept({ tags }))).toBeUndefined();
-      expect(withoutMetadata(kept({ isNegative: true }))).toBeUndefined();
-      expect(withoutMetadata({ format: 1, value, ttlMs: 0 })).toEqual({ format: 1, value, ttlMs: 0 });
-    });
-
-    test("asHeldWithoutMetadata keeps the entry's version", () => {
-      expect(asHeldWithoutMetadata(entry({ tags }))).toMatchObject({
-        version: 9,
-        format: 2,
-        value,
-        expiresAt: 50,
-      });
-      expect(asHeldWithoutMetadata(entry({ isNegative: true }))).toMatchObject({
-        version: 9,
-        value: undefined,
-      });
-    });
   });
 });

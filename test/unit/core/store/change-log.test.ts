@@ -1,6 +1,4 @@
 import { expect, test } from "vitest";
-import { downgradeFor } from "../../../../src/core/compatibility/message-downgrade.ts";
-import { FOLLOW } from "../../../../src/core/messages/capabilities.ts";
 import type { FollowReply } from "../../../../src/core/messages/replies.ts";
 import { ChangeLog } from "../../../../src/core/store/change-log.ts";
 import { TEST_HASHES } from "../../../support/contract/store-contract.ts";
@@ -29,11 +27,6 @@ test("ChangeLog.answer reports an invalidation once, and as lost to a client of 
 
   expect(reply).toMatchObject({ status: "current", invalidated: { tags: [7], prefixes: ["user:"] } });
   expect(poll()).not.toHaveProperty("invalidated");
-  expect(downgradeFor({ remote: { capabilities: [FOLLOW] } }, reply)).toEqual({
-    ...reply,
-    status: "lost",
-    invalidated: undefined,
-  });
 });
 
 test.each([

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
-import { PULL_ENTRIES_MAX } from "../../../../src/core/messages/limits.ts";
+import { PULLED_RECORDS_MAX } from "../../../../src/core/messages/limits.ts";
 import { hashCursor } from "../../../../src/core/read/hash-cursor.ts";
 import { SCAN_HEADS_MAX, scanSlots } from "../../../../src/core/read/key-scan.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
@@ -93,26 +93,23 @@ test("usedHashes divides the use counts of a slot at a position", () => {
   expect(parts.flat().sort()).toEqual(keys.map((key) => store.hashOf(key)).sort());
 });
 
-test.each([
-  ["all", 0, KEYS.length],
-  ["none", version(1), 0],
-])("answerPull visits each entry of a large slot once when %s are wanted", (_, since, count) => {
+test("answerPull visits each entry of a large slot once", () => {
   const parts = { ...makeFixture(hashes), store: large };
   const pull = {
-    kind: "pullNewer",
+    kind: "pull",
+    isPreCopy: false,
     id: 1,
     ringId: parts.ring.id,
     slots: [SLOT],
     digests: [],
-    since,
   } as const;
   const keys = new Set<string>();
   let after = "";
 
   expectLinear(
-    PULL_ENTRIES_MAX,
+    PULLED_RECORDS_MAX,
     () => {
-      const reply = answerPull({ ...pull, after }, { ...parts, isLegacy: true }, "busy");
+      const reply = answerPull({ ...pull, after }, parts, "busy");
       for (const { key } of unpackEntries(reply.records)) keys.add(key);
       after = reply.after;
       return reply.outcomes.length === 1;
@@ -120,7 +117,7 @@ test.each([
     "showPacked",
   );
 
-  expect(keys.size).toBe(count);
+  expect(keys.size).toBe(KEYS.length);
 });
 
 test.each(["", "{t}777"])("scanSlots reads each key of a large slot once with the prefix '%s'", (prefix) => {

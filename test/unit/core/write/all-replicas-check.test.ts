@@ -8,7 +8,7 @@ const CHANGES: readonly Change[] = [setTo("2"), { type: "increment", by: 1, ttlM
 
 /** Applies a write on `a` and `b` while `c` is silent, and then retries it in mode `all`. */
 function retryWithoutThird(change: Change): { trio: Trio; retry: number } {
-  const trio = new Trio(hashes, undefined, { hasPaxos: true });
+  const trio = new Trio(hashes);
   const key = trio.keyOf("a");
   trio.write(key, setTo("1"));
   trio.held.add("c");
@@ -60,7 +60,7 @@ test.each(CHANGES)(
 );
 
 test("A retried set to all replicas waits for one that lacks it until the value is gone from all others", () => {
-  const trio = new Trio(hashes, undefined, { hasPaxos: true });
+  const trio = new Trio(hashes);
   const key = trio.keyOf("a");
   const change = { ...setTo("1"), ttlMs: 500 };
   const expiredMs = trio.now.wallMs + change.ttlMs;

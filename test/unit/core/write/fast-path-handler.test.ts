@@ -51,7 +51,6 @@ describe("FastPathHandler.take", () => {
 
   test.each<[string, (trio: Trio) => void]>([
     ["has no membership lease", (trio) => Object.assign(trio, { hasLease: false })],
-    ["has members without Paxos", (trio) => Object.assign(trio.a.change, { hasPaxos: false })],
     ["does not know the time", (trio) => Object.assign(trio.a.change, { isTimeKnown: false })],
   ])("refuses a write while the node %s", (_, disturb) => {
     const trio = new Trio(hashes);

@@ -428,17 +428,6 @@ describe("a read-modify-write", () => {
 
     expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual([1, true, 11]);
   });
-
-  test("uses plain replication while a member lacks Paxos", () => {
-    const trio = exactTrio();
-    trio.a.change.hasPaxos = false;
-    const key = trio.keyOf("a");
-
-    const id = trio.write(key, increment);
-
-    expect(outcomeOf(trio.reply(id))).toBe(1);
-    expect(rounds(trio)).toEqual(["replicate"]);
-  });
 });
 
 /**
@@ -680,9 +669,8 @@ describe("a hot key", () => {
 });
 
 describe("an async set with ifPresent of a missing key, while late snapshots can arrive", () => {
-  function setWithout(lost: readonly string[], { hasPaxos = true } = {}) {
+  function setWithout(lost: readonly string[]) {
     const trio = exactTrio();
-    trio.a.change.hasPaxos = hasPaxos;
     Object.assign(trio.a.view, { isRestoreWindowOpen: true });
     for (const member of lost) trio.lose(member);
     const key = trio.keyOf("a");
@@ -700,10 +688,6 @@ describe("an async set with ifPresent of a missing key, while late snapshots can
 
   test("fails with ERR_NO_QUORUM if no quorum can store the tombstone", () => {
     expect(setWithout(["b", "c"]).reply).toMatchObject({ code: "ERR_NO_QUORUM", applied: "no" });
-  });
-
-  test("returns false without a quorum if a member lacks Paxos, because no tombstone is stored then", () => {
-    expect(outcomeOf(setWithout(["b", "c"], { hasPaxos: false }).reply)).toBe(false);
   });
 });
 

@@ -29,12 +29,9 @@ function holders(trio: Trio, key: string): string[] {
 const operation = { opClient: 7, opSeq: 77 };
 const again = { ...operation, attempt: 2 };
 
-/** A cluster during an upgrade from 0.1.0. */
-const withoutPaxos = () => new Trio(hashes, undefined, { hasPaxos: false });
-
 /** Sets up a write that was overwritten on all replicas. b remembers the write, and c cannot tell. */
-function replaced(why: "cannot be asked" | "lost its memory", hasPaxos: boolean): Trio {
-  const trio = new Trio(hashes, undefined, { hasPaxos });
+function replaced(why: "cannot be asked" | "lost its memory"): Trio {
+  const trio = new Trio(hashes);
   const known = { version: version(500), attempt: 1, number: 0, wasInSync: true };
   trio.node("b").operations.record(7, 77, known);
   for (const member of ["a", "b", "c"]) trio.put(member, entry({ version: version(600) }));
@@ -173,10 +170,10 @@ describe("An unconditional write", () => {
   });
 });
 
-describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPaxos)", ({ hasPaxos }) => {
+describe("A write", () => {
   describe("that depends on the current value", () => {
     test("needs no read round on the first replica", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
 
       const id = trio.write(key, increment(5));
@@ -186,7 +183,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
 
     test("is recomputed when the first replica's copy is stale", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       for (const member of ["b", "c"]) {
         trio.put(member, entry({ key, format: 3, value: bytes("40"), version: version(900) }));
@@ -204,7 +201,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     ] as const)(
       "%s returns a result that agrees with a majority, not only with the local copy",
       (what, change, outcome) => {
-        const trio = new Trio(hashes, undefined, { hasPaxos });
+        const trio = new Trio(hashes);
         const key = trio.keyOf("a");
         trio.write(key, setTo("v"));
         trio.run(10);
@@ -226,7 +223,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     );
 
     test("returns distinct results for 10,000 concurrent increments of one key", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       trio.held.add("b").add("c");
       for (let index = 0; index < 10_000; index++) trio.write(key, increment(1));
@@ -242,7 +239,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
 
     test("fails all queued increments within one request timeout when no peer answers", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       trio.lost.add("b").add("c");
       for (let index = 0; index < 20; index++) trio.write(key, increment(1));
@@ -254,7 +251,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
 
     test("delete returns false and leaves a tombstone when only one replica still holds the value", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       trio.put("c", entry({ key, value: bytes("old"), format: 1 }));
       trio.held.add("c");
@@ -269,7 +266,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
 
     test("delete of a cleared key stores a tombstone above any other replica's version", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       trio.node("b").store.clear(slotOfKey(key), version(10));
       trio.put("c", { ...valued("v", 20), key });
@@ -285,7 +282,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
 
     test("delete stores no tombstone when no replica holds the key", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       const id = trio.write(key, { type: "delete" });
       trio.run(10);
@@ -297,7 +294,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
 
   describe("that is retried", () => {
     test("is applied when no replica has seen it", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
 
       const id = trio.write("k", setTo("v"), again);
 
@@ -306,7 +303,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
 
     test("fences earlier attempts on every replica", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       trio.write("k", setTo("v"), again);
       const early = entry({ ...operation, opAttempt: 1, version: version(1_200) });
 
@@ -317,7 +314,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
 
     test("returns its original result when a majority stored it and it was then overwritten", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       for (const member of ["b", "c"]) {
         trio
           .node(member)
@@ -334,7 +331,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     test.each(["cannot be asked", "lost its memory"] as const)(
       "fails an increment with applied: maybe when one replica knows it as overwritten and another %s",
       (why) => {
-        const trio = replaced(why, hasPaxos);
+        const trio = replaced(why);
 
         const id = trio.write("k", increment(1), again);
         trio.release("b");
@@ -346,7 +343,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     );
 
     test("joins the attempt that is still in flight on the same node", () => {
-      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const trio = new Trio(hashes);
       trio.held.add("b").add("c");
       const first = trio.write("k", setTo("v"), operation);
       const second = trio.write("k", setTo("v"), again);
@@ -364,7 +361,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
 describe("A write without Paxos", () => {
   describe("that depends on the current value", () => {
     test("is decided from a majority's entries until all members have adopted the ring", () => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       trio.a.change.isSettled = false;
       for (const member of ["b", "c"])
@@ -385,7 +382,7 @@ describe("A write without Paxos", () => {
       ["the value when it is stored", 0, ["w"]],
       ["nothing when its condition fails", 900, []],
     ] as const)("sends the next ring's new replicas %s", (_what, heldAt, told) => {
-      const trio = new Trio(hashes, ["a", "b", "c", "d"], { hasPaxos: false });
+      const trio = new Trio(hashes, ["a", "b", "c", "d"]);
       const key = trio.keyOf("a", "b", "c");
       trio.a.change.newcomers = ["d" as MemberId];
       const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
@@ -404,7 +401,7 @@ describe("A write without Paxos", () => {
     });
 
     test("fails with applied: maybe while a slow replica may still store it", () => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a", "b", "c");
       trio.put("b", entry({ key, format: 1, value: bytes("v"), version: version(900) }));
       trio.held.add("c");
@@ -418,7 +415,7 @@ describe("A write without Paxos", () => {
     });
 
     test("stores a hint for a silent replica when a refused write turns out to have been applied", () => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a", "b", "c");
       trio.put("b", entry({ key, format: 1, value: bytes("v"), version: version(900) }));
       trio.lost.add("c");
@@ -435,49 +432,6 @@ describe("A write without Paxos", () => {
       expect(trio.a.hints.drain("c" as MemberId).isDrained).toBe(false);
     });
 
-    test("does not let its second round hide a later write after read repair completed its first", () => {
-      const trio = withoutPaxos();
-      const { a, now } = trio;
-      const key = trio.keyOf("a");
-      const operation = { opClient: 7, opSeq: 50 };
-      const held = (text: string, ms: number) => ({ ...valued(text, ms), key });
-      const sentTo = (member: string) =>
-        trio.sent.flatMap(({ to, message }) => (to === member ? [message] : []));
-      const issued = () => sentTo("c").flatMap((each) => (each.kind === "replicate" ? [each.entry] : []));
-      const asked = () => sentTo("b").filter((each) => each.kind === "read" && each.opClient > 0).length;
-      for (const member of ["a", "b"]) trio.put(member, held("v", 10));
-      // This node's clock is ahead, c is slow, and b holds a newer entry in each round. So the second
-      // replication round is based on an entry that is older than the first round's version.
-      trio.held.add("c");
-      trio.isLost = (to, { kind }) => {
-        a.clock.observe(version(now.monoMs + 300 + 10 * issued().length), now.wallMs);
-        if (to === "b" && kind === "replicate") trio.put("b", held("other", 20 * issued().length + 20));
-        return false;
-      };
-      const id = trio.write(key, setTo("once", { condition: "present" }), operation);
-      while (asked() < 2) trio.run(5);
-      const [first, second] = issued();
-      // No replica remembered the write. Read repair now completes its first round, before a third one
-      // starts.
-      for (const { replica, replicate } of [a, trio.node("b")])
-        replica.replicate(replicate({ entry: first!, purpose: "repair" }), SELF, trio.now);
-      trio.isLost = () => false;
-      trio.run(100);
-      if (trio.reply(id)?.kind === "failed") {
-        const again = trio.write(key, setTo("once", { condition: "present" }), { ...operation, attempt: 2 });
-        trio.run(100);
-        expect(trio.reply(again)).toMatchObject({ kind: "written", outcome: true });
-      } else {
-        expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
-      }
-      const next = { ...held("next", 0), version: first!.version + 1 };
-      expect(second!.version).toBeGreaterThan(next.version);
-      for (const member of ["a", "b"]) trio.put(member, next);
-      trio.release("c");
-      trio.lost.add("b");
-
-      expect(textOf(trio.reply(trio.get(key)))).toBe("next");
-    });
 
     test.each([
       ["touch", { type: "touch", ttlMs: 60_000 }, true, "41"],
@@ -485,7 +439,7 @@ describe("A write without Paxos", () => {
     ] as const)(
       "%s is built on a write that another node coordinated at the same time",
       (_what, change, outcome, text) => {
-        const trio = withoutPaxos();
+        const trio = new Trio(hashes);
         const key = trio.keyOf("a");
         trio.write(key, increment(1));
         trio.run(10);
@@ -517,7 +471,7 @@ describe("A write without Paxos", () => {
     ] as const)(
       "delete ($write) of an expired entry leaves a tombstone unless all replicas swept it (swept: $swept, silent: $silent)",
       ({ write, swept, silent, isMarked }) => {
-        const trio = withoutPaxos();
+        const trio = new Trio(hashes);
         const key = trio.keyOf("a");
         const expiresAt = trio.now.wallMs - 100;
         const expired = { ...valued("old", 1), key, expiresAt, opClient: 9, opSeq: 1 };
@@ -538,7 +492,7 @@ describe("A write without Paxos", () => {
     );
 
     test("increment ignores a value that another node's write left on one replica", () => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       trio.write(key, increment(1));
       trio.run(10);
@@ -555,7 +509,7 @@ describe("A write without Paxos", () => {
     });
 
     test("does not overwrite a concurrent set when the ring changes during the write", () => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a");
       trio.write(key, setTo("old"));
       trio.run(10);
@@ -579,7 +533,7 @@ describe("A write without Paxos", () => {
 
   describe("that is retried", () => {
     test("completes the first attempt under its own version when that is the newest", () => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a", "b");
       const first = entry({ key, ...operation, format: 3, value: bytes("8"), version: version(500) });
       trio.put("b", first);
@@ -594,7 +548,7 @@ describe("A write without Paxos", () => {
       ["maybe when the reason came up during the call", 900, { kind: "failed", applied: "maybe" }],
       ["no when the reason is older than the call", -5_000, { kind: "written", outcome: false }],
     ] as const)("and writes nothing while a replica is silent reports %s", (_what, heldAt, answer) => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a", "b", "c");
       const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
       for (const member of ["a", "b"]) trio.put(member, held);
@@ -612,7 +566,7 @@ describe("A write without Paxos", () => {
       ["is recomputed when the others hold another value", "6", [], "7"],
       ["fails with applied: maybe when they hold another value and one is silent", "6", ["b"], undefined],
     ] as const)("and stored on only one replica %s", (_what, held, lost, outcome) => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const key = trio.keyOf("a", "b", "c");
       for (const member of ["a", "b"])
         trio.put(member, entry({ key, format: 3, value: bytes(held), version: version(900) }));
@@ -636,7 +590,7 @@ describe("A write without Paxos", () => {
     test.each(["cannot be asked", "lost its memory"] as const)(
       "succeeds as a set when one replica knows it as overwritten and another %s",
       (why) => {
-        const trio = replaced(why, false);
+        const trio = replaced(why);
 
         const id = trio.write("k", setTo("v"), again);
         trio.release("b");
@@ -648,7 +602,7 @@ describe("A write without Paxos", () => {
     );
 
     test("succeeds only once the write that replaced it is on a majority", () => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const known = { version: version(500), attempt: 1, number: 0, wasInSync: true };
       trio.node("b").operations.record(7, 77, known);
       trio.put("a", entry({ version: version(400) }));
@@ -663,7 +617,7 @@ describe("A write without Paxos", () => {
     });
 
     test("stays below writes that followed its first attempt, even on a new coordinator with a fast clock", () => {
-      const trio = withoutPaxos();
+      const trio = new Trio(hashes);
       const { a, now } = trio;
       const [b, c] = [trio.node("b"), trio.node("c")];
       a.clock.observe(version(now.monoMs + 200), now.wallMs);

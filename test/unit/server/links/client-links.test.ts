@@ -98,24 +98,15 @@ describe("ClientLinks", () => {
     expect(links.map(({ sent }) => sent)).toEqual([[], [{ kind: "commanded", id: 1 }]]);
   });
 
-  test("sends a topology update to clients that support it, and the whole topology to the others", () => {
+  test("sends a topology update to every client", () => {
     const { clients, open } = setUp();
-    const links = [open(["topology-news"]), open()];
+    const links = [open(), open()];
     const ringId = "00000000000000aa" as RingId;
-    const modes = { defaultWrite: "quorum", defaultRead: "one" } as const;
-    const topology = {
-      kind: "topology",
-      ringId,
-      replicas: 3,
-      ...modes,
-      valueBytesMax: 1,
-      members: [],
-    } as const;
     const update = { kind: "topologyUpdate", ringId, members: [], gone: [], suspect: [], dead: [] } as const;
 
-    clients.publish({ kind: "publish", topology, update });
+    clients.publish({ kind: "publish", update });
 
-    expect(links.map(({ sent }) => sent)).toEqual([[update], [topology]]);
+    expect(links.map(({ sent }) => sent)).toEqual([[update], [update]]);
   });
 
   test("returns the buffers of large values for reuse once they are written", () => {

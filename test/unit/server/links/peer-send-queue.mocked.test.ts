@@ -23,7 +23,6 @@ function setUp(limits = CHANNEL_LIMITS) {
         }),
       nowMs: () => performance.now(),
       random: () => 1,
-      onUnknown: () => {},
       onDropped: (count) => {
         dropped += count;
       },
@@ -254,7 +253,6 @@ describe("roughBytes", () => {
     const messages = [
       replicate(1_000),
       { kind: "readReply", entry },
-      { kind: "pulled", entries: [entry] },
       { kind: "forward", request: { kind: "write", key: "k", change: { type: "set", value: entry.value } } },
       { kind: "forwarded", reply: { kind: "got", value: entry.value } },
     ] as unknown as NodeMessage[];
