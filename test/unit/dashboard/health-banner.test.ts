@@ -79,7 +79,7 @@ test.each([
   expect(verdict).toMatchObject({ degree, advice: expect.stringContaining(advice) });
 });
 
-test("verdictOf puts one node's outage before the milder verdicts, such as those of released nodes", () => {
+test("verdictOf puts one node's outage before the milder verdicts", () => {
   const nodes = [
     node({ isSafe: false, verdict: "DEGRADED: 5 of 16384 slots lack a copy", safeSinceMs: 1 }),
     node({

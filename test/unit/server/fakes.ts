@@ -5,6 +5,7 @@ import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import { noPathCounts } from "../../../src/core/cluster/path-counts.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
 import type { Message, Path } from "../../../src/core/messages/message.ts";
+import { PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import { NOT_ALONE } from "../../../src/core/read/reads.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
 import type { NodeStatus } from "../../../src/core/status.ts";
@@ -149,7 +150,7 @@ export class FakeLink implements Link {
       address: "127.0.0.1:2",
       clientId: path === "client" ? 7 : 0,
       replicas: 3,
-      protocol: 1,
+      protocol: PROTOCOL_MAX,
       capabilities: CAPABILITIES,
       access: OPEN_ACCESS,
       ...remote,

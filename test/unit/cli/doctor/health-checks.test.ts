@@ -190,7 +190,6 @@ describe("diagnose, when two of three nodes are dead,", () => {
     ],
     ["the mode always", { recover: "always" }, /continues without them.*within seconds/],
     ["the mode never", { recover: "never" }, /does not heal by itself.*--recover never/],
-    ["an earlier release", {}, /does not heal by itself.*earlier build/],
   ])("says what happens next with %s, and promises no eviction", (_, changes, cure) => {
     const answers = new Map([["n1", aStatus({ members: ring, isSafe: false, ...changes })]]);
 

@@ -195,10 +195,3 @@ test("renderMembers names a slow node and a duplicate name", () => {
     /^SLOW: n2 .*400 ms\nDUPLICATE: .* n3.*old:1/m,
   );
 });
-
-test("renderVerdict prefers the DEGRADED of an upgraded node to that of a 0.5.0 node", () => {
-  const older = status("n1", [], { isSafe: false, verdict: "DEGRADED: 9 slots lack a copy" });
-  const newer = status("n2", [], { isSafe: false, verdict: "DEGRADED: still serving", copiesMin: 2 });
-
-  expect(renderVerdict(viewOf(older, newer))).toBe("DEGRADED: still serving (as n2 sees it)");
-});

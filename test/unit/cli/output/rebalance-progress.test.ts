@@ -39,7 +39,6 @@ describe("changeLine", () => {
     ["estimates by the slowest node", [900, 500], "70 % copied, about 11 s left"],
     ["gives no time at the start", [20], "2 % copied"],
     ["gives no time near the end", [950], "95 % copied"],
-    ["gives no figure for a node of 0.5.0", [undefined], "older nodes report no progress"],
   ])("%s", (_, received, text) => {
     const changes = received.map((slotsReceived) => ({ ...JOIN, slotsDone: 20, slotsReceived }));
 

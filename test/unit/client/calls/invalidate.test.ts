@@ -23,13 +23,6 @@ test("invalidate fetches a new version when the node refuses the first", async (
   expect(await acceptedBy((_, version) => version === 1)).toEqual(["invalidateTags", 2]);
 });
 
-test("invalidate keeps its version when the node knows no tag checksums", async () => {
-  expect(await acceptedBy((kind) => kind === "invalidateTags")).toEqual(["invalidateUpTo", 1]);
-});
-
-test.each([
-  ["offers no version", (kind: string) => kind !== "invalidateAll"],
-  ["refuses every version", (_: string, version = 0) => version > 0],
-])("invalidate falls back to one request when the node %s", async (_, refuses) => {
-  expect(await acceptedBy(refuses)).toEqual(["invalidateAll", undefined]);
+test("invalidate falls back to one request when the node refuses every version", async () => {
+  expect(await acceptedBy((_, version = 0) => version > 0)).toEqual(["invalidateAll", undefined]);
 });

@@ -16,7 +16,6 @@ function connectChannels(harness: Harness): ReadonlyMap<MemberId, readonly numbe
     const view = {
       self: node.id,
       ring,
-      allSupport: () => true,
       isUsable: () => true,
       newcomerIds: () => [],
     } as unknown as ClusterView;

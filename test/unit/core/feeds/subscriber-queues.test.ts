@@ -32,9 +32,9 @@ function opening(topic: Topic, feed = 1): PollRequest {
   return { kind: "poll", id: 1, action: "open", feed, plan, seq: 0, waitMs: 0 };
 }
 
-function setUp(isSupported = true) {
+function setUp() {
   const outbox = new Outbox(() => undefined);
-  const view = { ring: { id: RING_ID }, allSupport: () => isSupported } as unknown as ClusterView;
+  const view = { ring: { id: RING_ID } } as unknown as ClusterView;
   const watching: boolean[] = [];
   const table = new SubscriberQueues({ view, outbox, onWatching: (isWatching) => watching.push(isWatching) });
   const poll = (client: number, request: PollRequest): PollReply => {
@@ -70,14 +70,13 @@ test("SubscriberQueues keeps no timer, memory or store observer after the last w
   expect([watching, table.deadline(), table.bytes]).toEqual([[true, false], Number.POSITIVE_INFINITY, 0]);
 });
 
-test("SubscriberQueues refuses a feed while an older build is in the ring, and beyond a connection's limit", () => {
+test("SubscriberQueues refuses a feed beyond a connection's limit", () => {
   const topic = { type: "key", name: "k" } as const;
   const { poll } = setUp();
 
   for (let feed = 1; feed <= FEEDS_MAX; feed++) poll(1, opening(topic, feed));
 
   expect(poll(1, opening(topic, FEEDS_MAX + 1)).status).toBe("full");
-  expect(setUp(false).poll(1, opening(topic)).status).toBe("unsupported");
 });
 
 test("a user may open feeds only within its granted prefixes", () => {

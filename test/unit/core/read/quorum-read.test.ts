@@ -228,17 +228,6 @@ describe("QuorumRead", () => {
     expect(textOf(trio.reply(id))).toBe("new");
   });
 
-  test("returns a miss when the value is below the floors of a majority", () => {
-    const trio = new Trio(hashes);
-    trio.put("a", valued("k", "deleted", 1));
-    for (const member of ["b", "c"]) trio.node(member).store.raiseFloor(slotOfKey("k"), version(5));
-
-    const id = trio.get("k");
-    trio.run(1_000);
-
-    expect(textOf(trio.reply(id))).toBeUndefined();
-  });
-
   describe("when the newest version is that of an abandoned attempt", () => {
     /**
      * Replica c holds an abandoned version of operation 4:2. a and b know that a retry succeeded as version

@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { successorId } from "../../../../src/base/connection/cluster-id.ts";
 import { canMerge, mustYield } from "../../../../src/core/recovery/merge-rules.ts";
 import type { ClusterStanding } from "../../../../src/core/state-machine.ts";
 
@@ -42,17 +41,6 @@ test("mustYield is never true for both of two serving clusters, however late the
 
   fc.assert(property, { seed: 1, numRuns: 2_000 });
 });
-
-test.each([
-  [false, "serving"],
-  [false, "unsure"],
-  [true, "out"],
-] as const)(
-  "mustYield is %s against a cluster that a 0.3.0 node recovered, if the own is %s",
-  (yields, service) => {
-    expect(mustYield(cluster(ONE, { service }), { clusterId: successorId(OTHER, ONE, 1) })).toBe(yields);
-  },
-);
 
 test("canMerge is true for unrelated clusters only if both state their standing", () => {
   expect(canMerge(cluster(ONE, {}), cluster(OTHER, {}))).toBe(true);

@@ -592,28 +592,25 @@ test.each([
   [256, 1],
   [600, 1],
   [40, 100_000],
-])(
-  "answerPull keeps a reply to 0.9.0 within its limits for slots of %i values of %i bytes",
-  (count, size) => {
-    const source = makeFixture(hashes);
-    const slots = [1, 2, 3] as Slot[];
-    const value = new Uint8Array(size);
-    for (const slot of slots)
-      for (let index = 0; index < count; index++)
-        source.store.merge(slot, entry({ key: `${slot}:${index}`, value }), at(1).wallMs);
-    const pull = {
-      kind: "pull",
-      id: 1,
-      ringId: source.ring.id,
-      isPreCopy: true,
-      slots,
-      digests: [],
-      after: "",
-    } as const;
+])("answerPull keeps a reply within its limits for slots of %i values of %i bytes", (count, size) => {
+  const source = makeFixture(hashes);
+  const slots = [1, 2, 3] as Slot[];
+  const value = new Uint8Array(size);
+  for (const slot of slots)
+    for (let index = 0; index < count; index++)
+      source.store.merge(slot, entry({ key: `${slot}:${index}`, value }), at(1).wallMs);
+  const pull = {
+    kind: "pull",
+    id: 1,
+    ringId: source.ring.id,
+    isPreCopy: true,
+    slots,
+    digests: [],
+    after: "",
+  } as const;
 
-    const entries = unpackEntries(answerPull(pull, source, "busy").records);
+  const entries = unpackEntries(answerPull(pull, source, "busy").records);
 
-    expect(entries.length).toBeGreaterThan(0);
-    expect(entries.length).toBeLessThanOrEqual(Math.min(PULLED_RECORDS_MAX, 2 ** 20 / size));
-  },
-);
+  expect(entries.length).toBeGreaterThan(0);
+  expect(entries.length).toBeLessThanOrEqual(Math.min(PULLED_RECORDS_MAX, 2 ** 20 / size));
+});

@@ -19,7 +19,7 @@ function followed(term = 1): { log: ChangeLog; poll: () => FollowReply } {
   return { log, poll };
 }
 
-test("ChangeLog.answer reports an invalidation once, and as lost to a client of an earlier release", () => {
+test("ChangeLog.answer reports an invalidation once", () => {
   const { log, poll } = followed();
 
   log.invalidated({ tags: [[7, 1]], prefixes: [["user:", 1]], taggedVersion: 0 });

@@ -18,7 +18,6 @@ beforeAll(async () => {
 const DELETE: Change = { type: "delete" };
 const bytes = (text: string) => new TextEncoder().encode(text);
 const increment = (by: number): Change => ({ type: "increment", by, ttlMs: 0 });
-const isReplicate = (_to: string, { kind }: { kind: string }) => kind === "replicate";
 
 const valued = (text: string, ms: number) => entry({ value: bytes(text), format: 1, version: version(ms) });
 
@@ -358,291 +357,58 @@ describe("A write", () => {
   });
 });
 
-describe("A write without Paxos", () => {
-  describe("that depends on the current value", () => {
-    test("is decided from a majority's entries until all members have adopted the ring", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.a.change.isSettled = false;
-      for (const member of ["b", "c"])
-        trio.put(member, entry({ key, format: 3, value: bytes("40"), version: version(900) }));
+describe("An async write", () => {
+  const write = "async";
 
-      const id = trio.write(key, increment(2));
+  test("increments the replicas' newest value while some members have not adopted the ring", () => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a");
+    trio.a.change.isSettled = false;
+    for (const member of ["b", "c"])
+      trio.put(member, entry({ key, format: 3, value: bytes("40"), version: version(900) }));
 
-      // The increment must start from the value that the other replicas stored under the previous ring.
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 42 });
-      expect(trio.sent[0]?.message.kind).toBe("read");
-      const stored = trio.sent.flatMap(({ message }) =>
-        message.kind === "replicate" ? [new TextDecoder().decode(message.entry.value)] : [],
-      );
-      expect(stored).toEqual(stored.map(() => "42"));
-    });
+    const id = trio.write(key, increment(2), { write });
 
-    test.each([
-      ["the value when it is stored", 0, ["w"]],
-      ["nothing when its condition fails", 900, []],
-    ] as const)("sends the next ring's new replicas %s", (_what, heldAt, told) => {
-      const trio = new Trio(hashes, ["a", "b", "c", "d"]);
-      const key = trio.keyOf("a", "b", "c");
-      trio.a.change.newcomers = ["d" as MemberId];
-      const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
-      if (heldAt > 0) for (const member of ["b", "c"]) trio.put(member, held);
-
-      const id = trio.write(key, setTo("w", { condition: "absent" }));
-      trio.run(100);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: told.length > 0 });
-      const preCopied = trio.sent.flatMap(({ message }) =>
-        message.kind === "replicate" && message.purpose === "preCopy"
-          ? [new TextDecoder().decode(message.entry.value)]
-          : [],
-      );
-      expect(preCopied).toEqual(told);
-    });
-
-    test("fails with applied: maybe while a slow replica may still store it", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a", "b", "c");
-      trio.put("b", entry({ key, format: 1, value: bytes("v"), version: version(900) }));
-      trio.held.add("c");
-
-      const id = trio.write(key, setTo("w", { condition: "absent" }));
-      trio.run(400);
-      trio.release("c");
-
-      expect(new TextDecoder().decode(trio.entryIn("c", key)?.value)).toBe("w");
-      expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
-    });
-
-    test("stores a hint for a silent replica when a refused write turns out to have been applied", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a", "b", "c");
-      trio.put("b", entry({ key, format: 1, value: bytes("v"), version: version(900) }));
-      trio.lost.add("c");
-      const id = trio.write(key, setTo("w", { condition: "absent" }));
-      const issued = trio.sent.find(({ message }) => message.kind === "replicate")?.message as Replicate;
-      // Read repair copies the write to a majority, and then a newer write replaces it.
-      for (const member of ["a", "b"]) {
-        trio.node(member).replica.replicate({ ...issued, purpose: "repair" }, SELF, trio.now);
-        trio.put(member, entry({ key, format: 1, value: bytes("x"), version: version(2_000) }));
-      }
-      trio.run(400);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
-      expect(trio.a.hints.drain("c" as MemberId).isDrained).toBe(false);
-    });
-
-
-    test.each([
-      ["touch", { type: "touch", ttlMs: 60_000 }, true, "41"],
-      ["increment", increment(1), 42, "42"],
-    ] as const)(
-      "%s is built on a write that another node coordinated at the same time",
-      (_what, change, outcome, text) => {
-        const trio = new Trio(hashes);
-        const key = trio.keyOf("a");
-        trio.write(key, increment(1));
-        trio.run(10);
-        trio.held.add("b").add("c");
-        const id = trio.write(key, change);
-        const issued = (trio.waiting[0]!.message as Replicate).entry;
-        // A majority acknowledges another write with a lower version before this write reaches it.
-        const other = entry({ key, format: 3, value: bytes("41"), version: issued.version - 1 });
-        for (const member of ["a", "b"]) trio.put(member, other);
-
-        trio.release("c");
-        trio.release("b");
-        trio.run(300);
-
-        expect(trio.reply(id)).toMatchObject({ kind: "written", outcome });
-        expect(textOf(trio.reply(trio.get(key)))).toBe(text);
-        trio.run(1_000);
-        expect(textOf(trio.reply(trio.get(key)))).toBe(text);
-      },
-    );
-
-    test.each([
-      { write: "quorum", swept: [], silent: [], isMarked: true },
-      { write: "async", swept: [], silent: [], isMarked: true },
-      { write: "quorum", swept: ["a"], silent: ["c"], isMarked: true },
-      { write: "quorum", swept: ["a", "b"], silent: [], isMarked: true },
-      { write: "quorum", swept: ["a", "b"], silent: ["c"], isMarked: true },
-      { write: "quorum", swept: ["a", "b", "c"], silent: [], isMarked: false },
-    ] as const)(
-      "delete ($write) of an expired entry leaves a tombstone unless all replicas swept it (swept: $swept, silent: $silent)",
-      ({ write, swept, silent, isMarked }) => {
-        const trio = new Trio(hashes);
-        const key = trio.keyOf("a");
-        const expiresAt = trio.now.wallMs - 100;
-        const expired = { ...valued("old", 1), key, expiresAt, opClient: 9, opSeq: 1 };
-        for (const { store } of trio.nodes.values()) store.merge(slotOfKey(key), expired, expiresAt - 1);
-        for (const member of swept) trio.node(member).store.sweep(trio.now.wallMs, 100);
-        for (const member of silent) trio.lost.add(member);
-
-        const id = trio.write(key, DELETE, { write });
-        trio.run(1_000);
-
-        expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
-        const marked = ["a", "b", "c"].filter((member) => {
-          const held = trio.entryIn(member, key)!;
-          return held.value === undefined && held.version > expired.version;
-        });
-        expect(marked.length >= 2).toBe(isMarked);
-      },
-    );
-
-    test("increment ignores a value that another node's write left on one replica", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.write(key, increment(1));
-      trio.run(10);
-      trio.held.add("b").add("c");
-      const id = trio.write(key, increment(1));
-      const issued = (trio.waiting[0]!.message as Replicate).entry;
-      // Another node's write has reached only this replica. Its client may retry it on the other two.
-      trio.put("a", entry({ key, format: 3, value: bytes("41"), version: issued.version - 1 }));
-
-      trio.release("c");
-      trio.run(600);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
-    });
-
-    test("does not overwrite a concurrent set when the ring changes during the write", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.write(key, setTo("old"));
-      trio.run(10);
-      trio.isLost = isReplicate;
-      const id = trio.write(key, { type: "touch", ttlMs: 60_000 });
-      const sent = trio.sent.at(-1)!.message as Replicate;
-      // A set that another node coordinates, with a version below the touch's.
-      for (const member of ["b", "c"]) {
-        trio.put(member, entry({ key, value: bytes("set"), format: 1, version: sent.entry.version - 1 }));
-      }
-      trio.isLost = () => false;
-
-      trio.coordinator.ringChanged(trio.now);
-      trio.deliver();
-      trio.run(500);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
-      expect(textOf(trio.reply(trio.get(key)))).toBe("set");
-    });
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 42 });
   });
 
-  describe("that is retried", () => {
-    test("completes the first attempt under its own version when that is the newest", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a", "b");
-      const first = entry({ key, ...operation, format: 3, value: bytes("8"), version: version(500) });
-      trio.put("b", first);
+  test("leaves a tombstone when it deletes an expired entry", () => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a");
+    const expiresAt = trio.now.wallMs - 100;
+    const expired = { ...valued("old", 1), key, expiresAt, opClient: 9, opSeq: 1 };
+    for (const { store } of trio.nodes.values()) store.merge(slotOfKey(key), expired, expiresAt - 1);
 
-      const id = trio.write(key, increment(3), again);
+    const id = trio.write(key, DELETE, { write });
+    trio.run(1_000);
 
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 8 });
-      for (const member of ["a", "b", "c"]) expect(trio.entryIn(member, key)?.version).toBe(version(500));
-    });
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
+    expect(trio.entryIn("b", key)?.value).toBeUndefined();
+    expect(trio.entryIn("b", key)?.version).toBeGreaterThan(expired.version);
+  });
 
-    test.each([
-      ["maybe when the reason came up during the call", 900, { kind: "failed", applied: "maybe" }],
-      ["no when the reason is older than the call", -5_000, { kind: "written", outcome: false }],
-    ] as const)("and writes nothing while a replica is silent reports %s", (_what, heldAt, answer) => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a", "b", "c");
-      const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
-      for (const member of ["a", "b"]) trio.put(member, held);
-      trio.lost.add("c");
+  test("completes its first attempt under that attempt's version when it is retried", () => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a", "b");
+    trio.put("b", entry({ key, ...operation, format: 3, value: bytes("8"), version: version(500) }));
 
-      const operation = { opSeq: 50, attempt: 2, begunAt: 800 };
-      const id = trio.write(key, setTo("w", { condition: "absent" }), operation);
-      trio.run(400);
+    const id = trio.write(key, increment(3), { ...again, write });
 
-      expect(trio.reply(id)).toMatchObject(answer);
-    });
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 8 });
+    for (const member of ["a", "b", "c"]) expect(trio.entryIn(member, key)?.version).toBe(version(500));
+  });
 
-    test.each([
-      ["is completed when the others hold its base value", "5", [], "6"],
-      ["is recomputed when the others hold another value", "6", [], "7"],
-      ["fails with applied: maybe when they hold another value and one is silent", "6", ["b"], undefined],
-    ] as const)("and stored on only one replica %s", (_what, held, lost, outcome) => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a", "b", "c");
-      for (const member of ["a", "b"])
-        trio.put(member, entry({ key, format: 3, value: bytes(held), version: version(900) }));
-      const { replica, replicate } = trio.node("c");
-      const operation = { opClient: 7, opSeq: 50, opAttempt: 1 } as const;
-      const left = entry({ key, format: 3, value: bytes("6"), version: version(901), ...operation });
-      replica.replicate(replicate({ entry: left }), SELF, trio.now);
-      for (const member of lost) trio.lost.add(member);
+  test.each(["cannot be asked", "lost its memory"] as const)(
+    "is not repeated when one replica knows it as overwritten and another %s",
+    (why) => {
+      const trio = replaced(why);
 
-      const id = trio.write(key, increment(1), { opSeq: 50, attempt: 2, begunAt: 800 });
-      trio.run(400);
-
-      if (outcome === undefined) {
-        expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
-      } else {
-        expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: Number(outcome) });
-        expect(new TextDecoder().decode(trio.entryIn("a", key)?.value)).toBe(outcome);
-      }
-    });
-
-    test.each(["cannot be asked", "lost its memory"] as const)(
-      "succeeds as a set when one replica knows it as overwritten and another %s",
-      (why) => {
-        const trio = replaced(why);
-
-        const id = trio.write("k", setTo("v"), again);
-        trio.release("b");
-        trio.run(100);
-
-        expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
-        expect(trio.entryIn("a", "k")?.version).toBe(version(600));
-      },
-    );
-
-    test("succeeds only once the write that replaced it is on a majority", () => {
-      const trio = new Trio(hashes);
-      const known = { version: version(500), attempt: 1, number: 0, wasInSync: true };
-      trio.node("b").operations.record(7, 77, known);
-      trio.put("a", entry({ version: version(400) }));
-      trio.put("b", entry({ version: version(600) }));
-      trio.lost.add("c");
-
-      const id = trio.write("k", setTo("v"), again);
+      const id = trio.write("k", setTo("v"), { ...again, write });
+      trio.release("b");
       trio.run(500);
 
-      expect(trio.reply(id)).toMatchObject({ kind: "written" });
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
       expect(trio.entryIn("a", "k")?.version).toBe(version(600));
-    });
-
-    test("stays below writes that followed its first attempt, even on a new coordinator with a fast clock", () => {
-      const trio = new Trio(hashes);
-      const { a, now } = trio;
-      const [b, c] = [trio.node("b"), trio.node("c")];
-      a.clock.observe(version(now.monoMs + 200), now.wallMs);
-      const first = entry({ ...valued("once", 500), ...operation, opAttempt: 1 });
-      b.replica.replicate(b.replicate({ entry: first }), SELF, now);
-      trio.isLost = (to, { kind }) => kind === (to === "b" ? "read" : "replicate");
-      trio.write("k", setTo("once"), again);
-      trio.run(50);
-      const late = trio.sent.map(({ to, message }) => (to === "c" ? message : undefined));
-      const second = late.find((message) => message?.kind === "replicate");
-      expect(second).toBeDefined();
-
-      // Read repair completes the first attempt, and the client then sends its next write through b.
-      expect(
-        a.replica.replicate(a.replicate({ entry: first, purpose: "repair" }), SELF, trio.now).status,
-      ).toBe("stored");
-      const next = { ...valued("next", 0), version: b.clock.next(trio.now.wallMs) };
-      for (const { replica, replicate } of [a, b])
-        expect(replica.replicate(replicate({ entry: next }), SELF, trio.now).status).toBe("stored");
-      trio.isLost = () => false;
-      if (second?.kind !== "replicate") return;
-      trio.coordinator.replicated("c" as MemberId, c.replica.replicate(second, SELF, trio.now), trio.now);
-      trio.run(3_000);
-
-      expect(textOf(trio.reply(trio.get("k")))).toBe("next");
-    });
-  });
+    },
+  );
 });

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { PROTOCOL_MAX } from "../../../../src/core/messages/protocol.ts";
 import {
   AcceptorHandshake,
   DialerHandshake,
@@ -127,7 +128,7 @@ describe("the handshake without a secret", () => {
 
     const accepted = acceptor.receive(dialer.hello);
 
-    expect(accepted).toMatchObject({ kind: "done", remote: { clientId: 77, protocol: 1 } });
+    expect(accepted).toMatchObject({ kind: "done", remote: { clientId: 77, protocol: PROTOCOL_MAX } });
     expect(dialer.receive(frameOf(accepted))).toMatchObject({ kind: "done", remote: { id: "n1" } });
   });
 

@@ -10,6 +10,7 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocketServer } from "ws";
 import { CacheError } from "../../../../src/base/errors.ts";
 import type { Message } from "../../../../src/core/messages/message.ts";
+import { PROTOCOL_MAX } from "../../../../src/core/messages/protocol.ts";
 import { OPEN_ACCESS } from "../../../../src/io/links/link.ts";
 import { decodeFrame, encodeFrame } from "../../../../src/wire/codec.ts";
 import { CAPABILITIES } from "../../../../src/wire/handshake.ts";
@@ -98,13 +99,13 @@ describe("dialLink and LinkAcceptor", () => {
 
     expect(near.link!.remote).toEqual({
       ...NODE,
-      protocol: 1,
+      protocol: PROTOCOL_MAX,
       capabilities: CAPABILITIES,
       access: OPEN_ACCESS,
     });
     expect(far.link!.remote).toEqual({
       ...CLIENT,
-      protocol: 1,
+      protocol: PROTOCOL_MAX,
       capabilities: CAPABILITIES,
       access: OPEN_ACCESS,
     });

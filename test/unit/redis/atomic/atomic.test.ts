@@ -22,9 +22,7 @@ class MapKeyspace implements Keyspace {
   readonly isPrivateView = false;
   readonly entries = new Map<string, GetReply>();
   readonly reads: string[] = [];
-  /** Whether all nodes support transactions. */
-  isNew = false;
-  readonly view = { allSupport: () => this.isNew };
+  readonly view = {};
   /** A hook that runs before each read and write. */
   before: (what: string) => void = () => {};
 
@@ -232,7 +230,6 @@ describe("runAtomically", () => {
 
   test("writes several keys in one step, with those that are watched", async () => {
     const keys = new MapKeyspace();
-    keys.isNew = true;
     keys.put("w", "1");
     let disturbances = 1;
     keys.before = (what) => {

@@ -2,7 +2,6 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId, Slot } from "../../../../src/base/ids.ts";
-import { inKeyOrder } from "../../../../src/core/read/hash-cursor.ts";
 import { scanSlots } from "../../../../src/core/read/key-scan.ts";
 import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
@@ -19,11 +18,7 @@ const ring = Ring.build(
 );
 
 /** A scan of three replicas. Each key comes with the replica that has missed its write, if any. */
-function scanOf(
-  keys: ReadonlyMap<string, string>,
-  dead: readonly string[] = [],
-  old: readonly string[] = [],
-) {
+function scanOf(keys: ReadonlyMap<string, string>, dead: readonly string[] = []) {
   const stores = new Map(IDS.map((id) => [id, new SegmentStore({ bytesMax: 1 << 20 }, hashes)]));
   const stale = new Set<Slot>();
   for (const [key, lacking] of keys) {
@@ -46,7 +41,7 @@ function scanOf(
   const scan: KeyScanPorts["keyspace"]["scan"] = (member, range, waiter) => {
     asked.push(member);
     const found = scanSlots(
-      old.includes(member) ? { ...range, after: inKeyOrder(range.after) } : range,
+      range,
       { store: stores.get(member)!, wallMs: 1 },
       (slot) => !dead.includes(member) && !(range.isAlone && stale.has(slot)),
     );
@@ -57,7 +52,6 @@ function scanOf(
     self: "c",
     isUsable: (id: string) => !dead.includes(id),
     mayBeInSync: () => true,
-    allSupport: () => old.length === 0,
   };
   const scanOwned: KeyScanPorts["keyspace"]["scanOwned"] = (member, _, waiter) => {
     asked.push(member);
@@ -96,24 +90,6 @@ test("KeyScan.page lists each key once when any one replica lacks it", async () 
   });
   await fc.assert(property, { seed: 1, numRuns: 16 });
 });
-
-test.each(["upgraded", "rolled back"])(
-  "KeyScan.page skips no key when the nodes are %s midway",
-  async (how) => {
-    const keys = new Map(Array.from({ length: 100 }, (_, index) => [`{t}${index}`, ""]));
-    const scans = [scanOf(keys, [], IDS).scan, scanOf(keys).scan];
-    if (how === "rolled back") scans.reverse();
-
-    let page = await scans[0]!.page(0, 30, "");
-    const listed = [...page.keys];
-    while (page.cursor !== 0) {
-      page = await scans[1]!.page(page.cursor, 10, "");
-      listed.push(...page.keys);
-    }
-
-    expect(new Set(listed)).toEqual(new Set(keys.keys()));
-  },
-);
 
 test("KeyScan.page fails when only one of three replicas is left", async () => {
   const { scan } = scanOf(new Map([["key", "c"]]), ["a", "b"]);

@@ -49,8 +49,7 @@ function setUp() {
     givenBack,
     metrics,
     clients,
-    open: (capabilities: readonly string[] = []) =>
-      new FakeLink("client", { capabilities }).open((link) => clients.accept(link)),
+    open: () => new FakeLink("client", {}).open((link) => clients.accept(link)),
     passTime: (ms: number) => {
       nowMs += ms;
       return nowMs;
@@ -265,21 +264,15 @@ describe("ClientLinks", () => {
     expect(link.sent).toMatchObject([{ kind: "failed", id: 3, code: "ERR_TOO_LARGE", elsewhere: false }]);
   });
 
-  test("sends one overloaded reply to a client that supports it, and separate failures to others", () => {
+  test("sends one overloaded reply for several requests, and counts each", () => {
     const { clients, open, page } = setUp();
-    const links = [open(["overloaded"]), open()];
-    for (const link of links) link.receive(get(4), get(5));
+    const link = open();
+    link.receive(get(4), get(5));
 
-    for (const client of [1, 2])
-      clients.reply(client, { kind: "overloaded", ids: [4, 5], retryAfterMs: 40 }, 0);
+    clients.reply(1, { kind: "overloaded", ids: [4, 5], retryAfterMs: 40 }, 0);
 
-    expect(links[0]!.sent).toEqual([{ kind: "overloaded", ids: [4, 5], retryAfterMs: 40 }]);
-    const failure = { kind: "failed", code: "ERR_OVERLOADED", applied: "no", elsewhere: false };
-    expect(links[1]!.sent).toMatchObject([
-      { ...failure, id: 4 },
-      { ...failure, id: 5 },
-    ]);
-    expect(page()).toContain('ringhold_requests_total{kind="get",outcome="ERR_OVERLOADED"} 4\n');
+    expect(link.sent).toEqual([{ kind: "overloaded", ids: [4, 5], retryAfterMs: 40 }]);
+    expect(page()).toContain('ringhold_requests_total{kind="get",outcome="ERR_OVERLOADED"} 2\n');
   });
 
   test("refuses requests, except pings, at a connection's in-flight limit", () => {

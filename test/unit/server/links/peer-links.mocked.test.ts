@@ -1,16 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { MemberId } from "../../../../src/base/ids.ts";
 import type { NodeEvent } from "../../../../src/core/events.ts";
-import type { Forward } from "../../../../src/core/messages/forwarding.ts";
 import type { Departed, Gossip, Sync } from "../../../../src/core/messages/members.ts";
+import { PROTOCOL_MAX } from "../../../../src/core/messages/protocol.ts";
 import type { Failure } from "../../../../src/core/messages/replies.ts";
 import type { Ping } from "../../../../src/core/messages/requests.ts";
-import type { Change } from "../../../../src/core/messages/values.ts";
 import type { Input } from "../../../../src/core/state-machine.ts";
 import type { Link, LinkHandlers } from "../../../../src/io/links/link.ts";
 import { PeerLinks } from "../../../../src/server/links/peer-links.ts";
-import { CAPABILITIES } from "../../../../src/wire/handshake.ts";
-import { FIRST_TRY } from "../../../support/first-try.ts";
 import { recordOf } from "../../core/membership/records.ts";
 import { FakeLink } from "../fakes.ts";
 
@@ -86,7 +83,8 @@ const up = (member: string, path = "peer") => ({
   path,
   isUp: true,
   address: expect.any(String),
-  capabilities: CAPABILITIES,
+  protocol: PROTOCOL_MAX,
+  isWarm: false,
 });
 const down = (member: string, path = "peer") => ({ kind: "link", member, path, isUp: false });
 
@@ -184,13 +182,10 @@ describe("PeerLinks", () => {
     ]);
   });
 
-  test.each([
-    ["data waits on the other", CAPABILITIES, 100_000],
-    ["the other side is of an earlier build", [], 0],
-  ])("dials a separate gossip link when %s", (_when, capabilities, bufferedBytes) => {
+  test("dials a separate gossip link when data waits on the other", () => {
     const { accept, dials, gossip } = setUp();
-    const link = accept(new FakeLink("peer", { capabilities }));
-    link.bufferedBytes = bufferedBytes;
+    const link = accept(new FakeLink("peer"));
+    link.bufferedBytes = 100_000;
 
     gossip();
 
@@ -345,12 +340,12 @@ describe("PeerLinks", () => {
 
   test("dialSeed returns the identity of a node without a cluster, and closes the link", async () => {
     const { dials, links, inputs } = setUp("");
-    const link = new FakeLink("gossip", { clusterId: "", capabilities: [] });
+    const link = new FakeLink("gossip", { clusterId: "" });
 
     const met = links.dialSeed("s:1", "10.0.0.1");
     await dials[0]!.answer(link);
 
-    expect(await met).toMatchObject({ id: "n2", clusterId: "", founds: false });
+    expect(await met).toMatchObject({ id: "n2", clusterId: "" });
     expect(link.isOpen).toBe(false);
     expect(inputs).toEqual([]);
   });
@@ -411,54 +406,15 @@ describe("PeerLinks", () => {
     expect(inputs.slice(1)).toEqual([{ kind: "peer", from: "n2", message: PING }]);
   });
 
-  test("tell sends only on an open link to a member that supports the message", () => {
+  test("tell sends only on an open link", () => {
     const { accept, links } = setUp();
     const message = { kind: "redisAddress", address: "d:1" } as const;
     expect(links.tell(N2, message)).toBe(false);
-    const old = accept(new FakeLink("peer", { id: "n3", capabilities: [] }));
     const link = accept(new FakeLink("peer"));
 
-    expect(links.tell("n3" as MemberId, message)).toBe(false);
     expect(links.tell(N2, message)).toBe(true);
 
-    expect(old.sent).toEqual([]);
     expect(link.sent).toEqual([message]);
-  });
-
-  test.each<[string, Change]>([
-    ["a put", { type: "put", value: undefined, format: 0, expiresAt: 0, condition: "none", ifVersion: 0 }],
-    ["an increment of integers only", { type: "increment", by: 1, ttlMs: 0, integersOnly: true }],
-  ])("send fails the forwarding of %s when the member does not support it", (_name, change) => {
-    const { accept, links, inputs } = setUp();
-    const old = accept(new FakeLink("peer", { capabilities: [] }));
-    const rest = {
-      opClient: 1,
-      opSeq: 1,
-      ...FIRST_TRY,
-    } as const;
-    const forward = (changed: Change): Forward => ({
-      kind: "forward",
-      id: 4,
-      request: { kind: "write", id: 9, key: "k", change: changed, write: "quorum", ...rest },
-    });
-    const send = (message: Forward) =>
-      links.send({ kind: "send", to: N2, address: "b:2", path: "peer", message });
-
-    send(forward(change));
-    send(forward({ type: "delete" }));
-
-    expect(old.sent).toEqual([forward({ type: "delete" })]);
-    expect(inputs.slice(1)).toMatchObject([
-      {
-        kind: "peer",
-        from: "n2",
-        message: {
-          kind: "forwarded",
-          id: 4,
-          reply: { kind: "failed", id: 9, applied: "no", elsewhere: true },
-        },
-      },
-    ]);
   });
 
   test("closes every link and dials no more once closed", () => {

@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Replicate } from "../../../../src/core/messages/replicas.ts";
-import { withMetadata } from "../../../../src/core/shared/entry-metadata.ts";
 import {
   CHANNEL_LIMITS,
   type NodeMessage,
@@ -73,22 +72,6 @@ describe("PeerSendQueue", () => {
 
     expect(dials.map(({ address }) => address)).toEqual(["a:1"]);
     expect(link.sent).toEqual([ping(1), ping(2)]);
-  });
-
-  test("send strips entry metadata for a node of an older release", () => {
-    const { channel } = setUp();
-    const [earlier, present] = [new FakeLink("peer", { capabilities: [] }), new FakeLink("peer")];
-    const message = replicate(0);
-    const metadata = { staleMs: 0, loadMs: 0, tags: [] };
-    const entry = { ...message.entry, value: withMetadata(new Uint8Array([7]), 2, metadata) };
-
-    channel.add(earlier);
-    channel.send({ ...message, entry }, "a:1");
-    channel.add(present);
-    channel.send({ ...message, entry }, "a:1");
-
-    expect(earlier.sent).toMatchObject([{ entry: { format: 2, value: new Uint8Array([7]) } }]);
-    expect(present.sent).toEqual([{ ...message, entry }]);
   });
 
   test("sends on the newest open link without dialling", () => {

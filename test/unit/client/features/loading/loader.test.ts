@@ -294,19 +294,6 @@ describe("Loader", () => {
     },
   );
 
-  test("stores the plain value at a node that knows no claims", async () => {
-    claims = [new CacheError("ERR_UNSUPPORTED", "an earlier build")];
-
-    expect(await loader.fetch(plan(async () => 4))).toBe(4);
-
-    expect(calls[1]).toMatchObject({
-      kind: "write",
-      key: "k",
-      change: { type: "set", format: 2, ttlMs: 100 },
-    });
-    expect(stats.snapshot()).toMatchObject({ loads: 1, loadsAlone: 0 });
-  });
-
   test("gives the right back when the value is not kept, and drops the stale one that it could not replace", async () => {
     claims = [{ ...YOURS, ...held(4) }];
     isKept = false;

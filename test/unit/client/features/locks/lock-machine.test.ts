@@ -97,20 +97,6 @@ describe("LockMachine", () => {
     expect(cluster.state).toBeUndefined();
   });
 
-  test("passes it to a released client that waits in the entry", () => {
-    const cluster = new Cluster();
-    const machine = cluster.want("a");
-    cluster.answer({
-      kind: "write",
-      state: { ...cluster.state!, waiting: ["old"] },
-      version: cluster.version,
-    });
-
-    cluster.run(machine, machine.leave());
-
-    expect(cluster.state).toMatchObject({ holder: "old", beat: 0 });
-  });
-
   test("has lost it by its own clock before anybody else has it", () => {
     const cluster = new Cluster();
     const stopped = cluster.want("a");
