@@ -516,8 +516,8 @@ export class Cache<V = unknown> {
   }
 
   /**
-   * Removes every entry that was stored before the call. If the call rejects, some entries may already have
-   * been removed. `timeout` works as in {@link Cache.getMany}.
+   * Removes every entry that was stored before the call, except locks. If the call rejects, some may already
+   * have been removed. `timeout` works as in {@link Cache.getMany}.
    *
    * @example
    * ```ts

@@ -81,8 +81,9 @@ export class PurgeHistory {
     if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
     // Ignore holders of the version that get no eviction notices from this node: the log does not track them.
     const others = peers.of(slot);
-    const holders =
-      version <= this.inheritedFloor(slot) ? [] : question.holders.filter((id) => others.includes(id));
+    // Nor does it list what a clear has dropped, which may be the release of a lock.
+    const isLogged = version > Math.max(this.inheritedFloor(slot), store.clearedVersion(slot));
+    const holders = isLogged ? question.holders.filter((id) => others.includes(id)) : [];
     return this.loggedCauseOf(slot, { ...question, holders });
   }
 

@@ -23,6 +23,14 @@ export function isForgettingVersion(version: number): boolean {
   return version === forgettingVersion(wallMsOf(version));
 }
 
+/**
+ * Whether a clear up to the version `cleared` removes the entry. A client's clear spares locks, whose holders
+ * would keep running. For a lock it acts only as a floor, because it drops the tombstones of releases.
+ */
+export function isClearedBy(entry: Pick<Entry, "format" | "value" | "version">, cleared: number): boolean {
+  return entry.version <= cleared && (!isLock(entry) || isForgettingVersion(cleared));
+}
+
 /** Empties a slot that may be stale after a lost majority: removes its entries up to `version`. */
 export function forgetSlot(store: Store, slot: Slot, version: number): void {
   if (version > store.clearedVersion(slot)) store.clear(slot, version);

@@ -1,7 +1,8 @@
 // Decides whether an invalidation rule, or the clear of its slot, covers an entry or a stored record.
 
 import type { Content, Entry } from "../messages/values.ts";
-import { dataVersionOf } from "../shared/entry-metadata.ts";
+import { isClearedBy } from "../replica/clear-after-majority-loss.ts";
+import { dataVersionOf, isLock } from "../shared/entry-metadata.ts";
 import { isPrepared } from "./entry.ts";
 import { InvalidationTable } from "./invalidation-table.ts";
 import type { RecordTable } from "./record-table.ts";
@@ -21,6 +22,7 @@ export class RecordCutoffs {
   cutoffOf(entry: Content & Pick<Entry, "key" | "version">, cleared: number): number {
     const { key, version, format, value } = entry;
     if (value === undefined || (cleared === 0 && !this.rules.mayCover(key))) return 0;
+    if (isLock(entry)) return isClearedBy(entry, cleared) ? cleared : 0;
     const cutoff = Math.max(cleared, this.rules.versionFor(key, format, value));
     if (cutoff >= dataVersionOf(entry)) return cutoff;
     const intent = isPrepared(entry) ? this.readPrepared?.(value) : undefined;

@@ -55,7 +55,7 @@ import {
   writeChunkHeader,
   writeHeader,
 } from "./record-layout.ts";
-import { FIRST_OFFSET, MAIN, type Queue, SegmentLog } from "./segment-log.ts";
+import { FIRST_OFFSET, LOCKS, MAIN, type Queue, SegmentLog } from "./segment-log.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 import { SlotCounters } from "./slot-counters.ts";
 import { SlotIndex } from "./slot-index.ts";
@@ -403,6 +403,7 @@ export class RecordTable {
     if (isValue && (this.#databases !== undefined || codeUnitAt(entry.key, 0) === 0))
       this.#countValue(slot, words, at);
     this.ledger.add(slot, hash, entry, isValue);
+    if (put.queue === LOCKS) this.ledger.locks[slot]!++;
     if (isLarge && isValue) {
       this.#largest ??= new LargestValues();
       this.#largest.add(slot, hash, valueLengthAt(words, at));
@@ -553,6 +554,7 @@ export class RecordTable {
     if (isValue && dueAt(words, at) !== 0)
       this.expiring?.subtract(slotAt(words, at), databaseAt(words, at), versionAt(words, at));
     if ((words[at]! & LARGE) !== 0) this.#largest?.remove(slotAt(words, at), hashAt(words, at));
+    if (this.log.queueOf(ref) === LOCKS) this.ledger.locks[slotAt(words, at)]!--;
     this.ledger.subtract(slotAt(words, at), hashAt(words, at), this.versionOf(ref), isValue);
   }
 

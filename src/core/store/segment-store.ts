@@ -11,8 +11,8 @@
 // 1. Between calls, the segments in use plus the ghost table fit in the budget and its overdraft.
 // 2. No returned value points into a segment: readers get copies, valid for as long as they hold them.
 // 3. No call scans more than a few segments: larger jobs are amortised over the calls that follow. The
-//    exceptions are storing a large value, which must free as much as it takes, and clearing a slot up to a
-//    version older than some of its entries.
+//    exceptions are storing a large value, which must free as much as it takes, and clearing a slot that has
+//    a lock, or entries newer than the clear.
 
 import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -22,6 +22,7 @@ import { type OpenCollection, wholeValueOf } from "../collections/open-collectio
 import { OUTLINE } from "../collections/selection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
+import { isClearedBy, isForgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import {
   bareValue,
   isEvictedLast,
@@ -308,8 +309,10 @@ export class SegmentStore implements Store {
     this.#foundSlot = NO_SLOT;
     if (held === 0) {
       const { ledger } = this.#table;
-      const floor = options?.belowFloor === true ? ledger.cleared(slot) : ledger.floor(slot);
-      if (entry.version <= floor) return { status: "newer", heldVersion: floor };
+      const isMissed = options?.belowFloor === true;
+      const floor = isMissed ? ledger.cleared(slot) : ledger.floor(slot);
+      if (isMissed ? isClearedBy(entry, floor) : entry.version <= floor)
+        return { status: "newer", heldVersion: floor };
     } else {
       const heldVersion = this.#table.versionOf(held);
       const order = compareVersions(entry, heldVersion);
@@ -452,7 +455,7 @@ export class SegmentStore implements Store {
     this.#foundSlot = NO_SLOT;
     const { ledger } = this.#table;
     const before = ledger.valuesIn(slot);
-    if (version >= ledger.newest(slot)) this.#removeAll(slot);
+    if (version >= ledger.newest(slot) && ledger.locks[slot] === 0) this.#removeAll(slot);
     else this.#removeUpTo(slot, version);
     ledger.raiseCleared(slot, version);
     if (this.#watch.watches(slot)) this.#watch.cleared(slot);
@@ -709,7 +712,7 @@ export class SegmentStore implements Store {
     const { ledger } = this.#table;
     if (ledger.allIn(slot) === 0) return;
     if (ledger.allIn(slot) <= EAGER_DROP_MAX || !this.#table.maybeOrphanSlot(slot)) {
-      this.#removeUpTo(slot, Number.POSITIVE_INFINITY);
+      for (const ref of [...this.#table.index.refs(slot)]) this.#table.remove(ref);
     } else this.#sweeper.slotOrphaned();
   }
 
@@ -717,7 +720,9 @@ export class SegmentStore implements Store {
   #removeUpTo(slot: Slot, version: number): void {
     const tombstones: Entry[] = [];
     for (const ref of [...this.#table.index.refs(slot)]) {
-      if (this.#table.versionOf(ref).version <= version) this.#table.remove(ref);
+      const own = this.#table.versionOf(ref).version;
+      const isSpared = this.#log.queueOf(ref) === LOCKS && !isForgettingVersion(version);
+      if (own <= version && !isSpared) this.#table.remove(ref);
       else if (this.#cutoffs.covers(ref, this.#table.keyOf(ref), version))
         tombstones.push(invalidatedEntryOf(this.#table.tombstoneOf(ref)));
     }

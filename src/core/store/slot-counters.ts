@@ -31,6 +31,8 @@ export class SlotCounters {
   readonly #slots = new Float64Array(SLOT_COUNT * STRIDE);
   /** Each hash slot's generation, which rises when the slot is dropped. A small array, for the CPU cache. */
   readonly #generations = new Uint8Array(SLOT_COUNT);
+  /** The number of locks in each slot. A slot without any can be cleared lazily. */
+  readonly locks = new Uint32Array(SLOT_COUNT);
   #valueTotal = 0;
   #total = 0;
 
@@ -143,6 +145,7 @@ export class SlotCounters {
     slots[at + ALL] = 0;
     slots[at + VALUES] = 0;
     slots[at + NEWEST] = 0;
+    this.locks[slot] = 0;
     this.#generations[slot] = (this.generation(slot) + 1) % GENERATIONS;
     slots[at + RAISED]!++;
   }

@@ -15,6 +15,7 @@
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
 //    `unevictable-budget.ts` limits the entries of rule 3, and says which of them may overdraw the budget.
 // 6. An invalidated entry (invalidation-table.ts) becomes a tombstone, even if it arrives after the rule.
+//    Locks are never invalidated, and only the clear after a lost majority removes them.
 // 7. The store owns its bytes. It copies its input, and a value that it returns stays unchanged for as long
 //    as the caller holds it.
 

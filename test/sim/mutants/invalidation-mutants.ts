@@ -3,7 +3,7 @@
 import { allSlots, type Slot } from "../../../src/base/ids.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { mapPrepared } from "../../../src/core/replica/write-intents.ts";
-import { withDataVersion } from "../../../src/core/shared/entry-metadata.ts";
+import { isLock, withDataVersion } from "../../../src/core/shared/entry-metadata.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
 import { isPrepared } from "../../../src/core/store/entry.ts";
 import type { InvalidationRules } from "../../../src/core/store/invalidation-table.ts";
@@ -67,6 +67,14 @@ class DiscreetNode extends WrappedNode {
   }
 }
 
+class LockClearingStore extends ObservedStore {
+  override clear(slot: Slot, version: number): number {
+    for (const entry of [...this.entries(slot)])
+      if (isLock(entry) && entry.version <= version) this.discard(slot, entry.key);
+    return super.clear(slot, version);
+  }
+}
+
 const BESIDE_WRITES = {
   scenario: "removals-in-settings",
   catches: [NO_SURVIVOR, "changes are linearizable"],
@@ -90,6 +98,13 @@ export const INVALIDATION_MUTANTS: readonly Control[] = [
     title: "a derived value does not inherit its data version",
     overrides: { Store: changingEntries((entry) => withDataVersion(entry, 0)) },
     ...BESIDE_WRITES,
+  },
+  {
+    name: "lock-clearing",
+    title: "a clear removes locks",
+    overrides: { Store: LockClearingStore },
+    scenario: "cleared-locks",
+    catches: ["a lock has one holder"],
   },
   {
     name: "renewed-intents",

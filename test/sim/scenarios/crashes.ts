@@ -60,6 +60,34 @@ export const heldLocks: Scenario = {
   },
 };
 
+export const clearedLocks: Scenario = {
+  name: "cleared-locks",
+  title:
+    "The cache is cleared again and again, while nodes miss writes and restart: each lock has one holder.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const world = make();
+    world.bootCluster(3);
+    world.startClient("c1");
+    world.startClient("c2");
+
+    world.startWorkload({ name: "w", callers: 1, keys: 2, pauseMs: 600, weights: { set: 1, clear: 2 } });
+    world.startLockers(chance.pick([2_000, 20_000]));
+    for (const id of chance.shuffled(NODES.slice(0, 3))) {
+      const heal = world.cut([id], NODES.filter((other) => other !== id).slice(0, 2));
+      world.run(100 + chance.below(1_500));
+      heal();
+      world.run(1_000 + chance.below(2_000));
+      world.awaitSettled("the cut to heal", 30_000);
+      world.crash(id, chance.chance(0.3));
+      world.run(chance.pick([50, 3_000])!);
+      world.restart(id);
+      world.awaitSettled(`${id} to be back`, 30_000);
+    }
+    finish(world);
+  },
+};
+
 export const behind: Scenario = {
   name: "behind",
   title:

@@ -9,7 +9,7 @@ import { calm } from "./calm.ts";
 import { clockOffset, clockOfPair } from "./clocks.ts";
 import { collections, largeCollections } from "./collections.ts";
 import { copiedEntries } from "./copied-entries.ts";
-import { asyncCrash, behind, crash, fullRestart, heldLocks, rollingCrash } from "./crashes.ts";
+import { asyncCrash, behind, clearedLocks, crash, fullRestart, heldLocks, rollingCrash } from "./crashes.ts";
 import { deaths } from "./deaths.ts";
 import { eviction } from "./eviction.ts";
 import { asyncOrder, readTakeover } from "./first-replica.ts";
@@ -72,6 +72,7 @@ export const SCENARIOS: readonly Scenario[] = [
   overlap,
   evictedOverwrite,
   heldLocks,
+  clearedLocks,
   hotKeys,
   slowRounds,
   slowRemovals,

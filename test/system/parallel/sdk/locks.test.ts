@@ -26,6 +26,25 @@ afterAll(async () => {
 });
 
 describe("cache.lock", () => {
+  test.each(["", "jobs:"])("stays held and renewed through clear() of the prefix '%s'", async (prefix) => {
+    const [mine, theirs] = prefix === "" ? [one, other] : [one.view(prefix), other.view(prefix)];
+    const lock = await mine.lock("cleared", { lease: "6s" });
+    const { version } = (await mine.getEntry("lock:cleared"))!;
+    await mine.set("value", 1);
+
+    await theirs.clear();
+
+    expect(await mine.get("value")).toBeUndefined();
+    await expect(theirs.lock("cleared")).rejects.toMatchObject({ code: "ERR_LOCKED" });
+    const isRenewed = async () => (await mine.getEntry("lock:cleared"))!.version > version;
+    await waitFor(isRenewed, { what: "a renewal", timeoutMs: 10_000 });
+    expect(lock.signal.aborted).toBe(false);
+    await theirs.clear();
+    await lock.release();
+    await theirs.clear();
+    await (await theirs.lock("cleared")).release();
+  });
+
   test("is had by one at a time, and its tokens rise", async () => {
     let inside = 0;
     let most = 0;
