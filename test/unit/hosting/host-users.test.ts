@@ -6,10 +6,10 @@ import type { HostChannel } from "../../../src/hosting/channel/host-channel.ts";
 import type { HostMessage } from "../../../src/hosting/channel/host-messages.ts";
 import { HostUsers } from "../../../src/hosting/host/host-users.ts";
 
-/** Adds a user, and returns the list of messages that it gets, except the counts of users. */
+/** Adds a user, and returns the list of messages that it gets, except heartbeats and counts. */
 function addUser(users: HostUsers, environment?: string): HostMessage[] {
   const sent: HostMessage[] = [];
-  const send = (message: HostMessage) => message.kind === "users" || sent.push(message);
+  const send = (message: HostMessage) => ["users", "heartbeat"].includes(message.kind) || sent.push(message);
   const channel = { socket: { writableLength: 0 }, send } as unknown as HostChannel;
   users.add({
     channel,

@@ -77,7 +77,7 @@ describe("decodeHandshake", () => {
       "a generation that is no integer",
       encodeHandshake({ ...HELLO, identity: { ...NODE, generation: 1.5 } }),
     ],
-    ["129 capabilities", encodeHandshake({ ...HELLO, capabilities: new Array<string>(129).fill("a") })],
+    ["a name of 65 bytes", encodeHandshake({ ...HELLO, capabilities: ["a".repeat(65)] })],
     ["nothing", new Uint8Array(0)],
   ])("refuses %s", (_name, frame) => {
     expect(decodeHandshake(frame)).toBeUndefined();

@@ -109,11 +109,10 @@ describe("planOf", () => {
       undefined,
     ],
     [
-      "one asks for another place and does not answer: not now",
-      [...RING, member("d", { ...WISH, liveness: "suspect" })],
+      "one has got the place that it asked for",
+      [...RING, member("d", { ...WISH, placeSeq: 3, zone: "b", weight: 2 })],
       undefined,
     ],
-    ["one has got the place that it asked for", [...RING, member("d", { ...WISH, placeSeq: 3 })], undefined],
     [
       "one asks for the place that it has",
       [...RING, member("d", { ...WISH, zone: "b", weight: 2 })],
@@ -136,7 +135,7 @@ describe("planOf", () => {
     ],
     ["one joins while another is dead", [member("a"), member("b", { liveness: "dead" }), JOINER], undefined],
     ["the one that joins is not alive", [...RING, { ...JOINER, liveness: "dead" as const }], undefined],
-    ["two leave", [member("a"), member("b", LEAVING), member("c", LEAVING)], ["a", "b left, c left"]],
+    ["two leave: one at a time", [member("a"), member("b", LEAVING), member("c", LEAVING)], ["ab", "c left"]],
     [
       "one leaves, one joins, one is condemned",
       [member("a"), member("b", LEAVING), member("c", CONDEMNED), JOINER],
@@ -149,14 +148,14 @@ describe("planOf", () => {
     ],
     ["the condemned one lives", [member("a"), member("b", { ringState: "condemned" })], undefined],
     [
-      "all leave: the lowest id alive stays",
+      "all leave and one is dead: waits for it",
       [member("a", { ...LEAVING, liveness: "dead" }), member("b", LEAVING), member("c", LEAVING)],
-      ["ab", "c left"],
+      undefined,
     ],
     [
-      "all live members leave: the lowest ID stays",
+      "all live members leave: both stay, so that the dead one is a minority",
       [member("a", { liveness: "dead" }), member("b", LEAVING), member("c", LEAVING)],
-      ["ab", "c left"],
+      undefined,
     ],
     ["the last one leaves", [member("a", { ringState: "left" }), member("b", LEAVING)], undefined],
   ] as const)("%s", (_what, records, expected) => {

@@ -51,6 +51,8 @@ function copy({ own, source }: Pair, { compares = true } = {}): { held: string[]
     expect(ms).toBeLessThan(1_500);
     job.advance(at(ms));
     for (const [, pull] of sent(own.outbox.take())) {
+      if (pull.kind === "absenceQuery")
+        job.absenceReplied(source.view.self, { kind: "absenceReply", id: pull.id, cause: "gone" }, at(ms));
       if (pull.kind !== "pull") continue;
       const used = new PackedKeys();
       job.pulled(

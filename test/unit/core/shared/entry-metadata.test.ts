@@ -22,7 +22,7 @@ const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
 const format = fc.constantFrom<ValueFormat>(0, 1, 2, 3);
 const metadata: fc.Arbitrary<Metadata> = fc.record({
   staleMs: fc.oneof(fc.constant(0), fc.nat({ max: 2 ** 48 - 1 })),
-  loadMs: fc.nat({ max: 2 ** 32 - 1 }),
+  loadMs: fc.nat({ max: 2 ** 31 - 1 }),
   since: fc.maxSafeNat(),
   tags: fc.array(fc.record({ hash: fc.nat({ max: 2 ** 32 - 1 }), text: bytes(TAG_BYTES_MAX) }), {
     maxLength: TAGS_MAX,

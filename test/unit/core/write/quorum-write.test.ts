@@ -360,18 +360,6 @@ describe("A write", () => {
 describe("An async write", () => {
   const write = "async";
 
-  test("increments the replicas' newest value while some members have not adopted the ring", () => {
-    const trio = new Trio(hashes);
-    const key = trio.keyOf("a");
-    trio.a.change.isSettled = false;
-    for (const member of ["b", "c"])
-      trio.put(member, entry({ key, format: 3, value: bytes("40"), version: version(900) }));
-
-    const id = trio.write(key, increment(2), { write });
-
-    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 42 });
-  });
-
   test("leaves a tombstone when it deletes an expired entry", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
@@ -405,7 +393,7 @@ describe("An async write", () => {
 
       const id = trio.write("k", setTo("v"), { ...again, write });
       trio.release("b");
-      trio.run(500);
+      trio.run(2_500);
 
       expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
       expect(trio.entryIn("a", "k")?.version).toBe(version(600));

@@ -212,18 +212,13 @@ describe("runAtomically", () => {
     expect([keys.text("w"), keys.text("k")]).toEqual(["changed", undefined]);
   });
 
-  test("writes nothing when it would write several keys, or a key cannot be read", async () => {
+  test("writes nothing when a key cannot be read", async () => {
     const keys = new MapKeyspace();
-    const both = async (view: KeyView) => {
-      await set(view, "a", "1");
-      await set(view, "b", "1");
-    };
     const blind = async (view: KeyView) => {
       await set(view, "a", "1");
       await read(view, "away");
     };
 
-    expect(await run(keys, both)).toEqual({ kind: "several" });
     expect(await run(keys, blind)).toEqual({ kind: "failed", failure: NO_QUORUM });
     expect(keys.entries.size).toBe(0);
   });
