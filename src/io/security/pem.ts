@@ -3,10 +3,10 @@
 
 import { decodeText } from "../os/text-file.ts";
 
-/** Removes indentation, and turns Windows and old Mac line endings and a literal `\n` into newlines. */
+/** Removes indentation, and turns a literal `\n` into a newline. */
 export function pemText(pem: string | Uint8Array): string {
   const text = typeof pem === "string" ? pem : decodeText(pem);
-  return text.replaceAll(/\r+\n|\r|\\n/g, "\n").replaceAll(/^[^\S\n]+/gm, "");
+  return text.replaceAll("\\n", "\n").replaceAll(/^[^\S\n]+/gm, "");
 }
 
 /** Whether the input contains a PEM block. DER, the binary form that Windows exports, does not. */

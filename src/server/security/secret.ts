@@ -67,9 +67,10 @@ export function resolveSecret(value: unknown): Secret | undefined {
 export function readSecretFile(file: string): Secret {
   const secrets = secretLines(readTextFile("secretFile", file));
   if (secrets.length === 0) throw invalidSecret(`${file} ${NO_SECRET}`);
-  // Reject invalid UTF-8: all bad bytes decode to one character, so different secrets could become equal.
-  if (secrets.some((secret) => secret.includes(UNREADABLE)))
-    throw invalidSecret(`${file} has a secret that is neither UTF-8 nor UTF-16: save it as UTF-8`);
+  // All bad bytes decode to one character, so different secrets could become equal. UTF-16 without a mark
+  // has zeros, and the Windows command `copy` appends a Ctrl-Z: neither is the secret that was meant.
+  if (secrets.some((secret) => [UNREADABLE, "\0", "\x1a"].some((letter) => secret.includes(letter))))
+    throw invalidSecret(`${file} has a secret that is not UTF-8 text: save it as UTF-8`);
   return secretOf(secrets, `${file} must`);
 }
 

@@ -37,10 +37,14 @@ describe("A secret file", () => {
     expect(readSecretFile(saved(bytes)).ring()).toEqual(SECRETS);
   });
 
-  test("is refused when a secret has Latin-1 letters", () => {
-    const file = saved(Buffer.from(SECRET_FILE, "latin1"));
+  test.each([
+    ["Latin-1 letters", Buffer.from(SECRET_FILE, "latin1")],
+    ["UTF-16 and no byte order mark", Buffer.from(SECRETS[1]!, "utf16le")],
+    ["a Ctrl-Z", Buffer.from(`${SECRETS[1]}\x1a`)],
+  ])("is refused when a secret has %s", (_what, bytes) => {
+    const file = saved(bytes);
 
-    expect(() => readSecretFile(file)).toThrow(`${file} has a secret that is neither UTF-8 nor UTF-16`);
+    expect(() => readSecretFile(file)).toThrow(`${file} has a secret that is not UTF-8 text`);
   });
 
   test("is accepted when only a comment has Latin-1 letters", () => {

@@ -7,8 +7,8 @@ import { type TextLine, textLines } from "../../../../src/cli/import-export/line
 
 const ENCODERS: readonly ((text: string) => Buffer)[] = [
   (text) => Buffer.from(text),
-  (text) => Buffer.from(text, "utf16le"),
-  (text) => Buffer.from(text, "utf16le").swap16(),
+  (text) => Buffer.from(`\ufeff${text}`, "utf16le"),
+  (text) => Buffer.from(`\ufeff${text}`, "utf16le").swap16(),
 ];
 
 async function linesIn(bytes: Buffer, chunkBytes: number, lineBytesMax?: number): Promise<TextLine[]> {
@@ -19,7 +19,7 @@ async function linesIn(bytes: Buffer, chunkBytes: number, lineBytesMax?: number)
   return lines;
 }
 
-test("the same lines come out in any encoding, with any line ends, in chunks of any size", async () => {
+test("the same lines come out in any encoding, with LF or CRLF, in chunks of any size", async () => {
   // In UTF-16, U+0A0D consists of the bytes of CR and LF, but it is not a line break.
   const unit = fc.constantFrom("a", "ü", "\u2028", "\u0085", "\u0a0d", "\ufffd", "😀");
   const file = fc.record({
@@ -28,7 +28,7 @@ test("the same lines come out in any encoding, with any line ends, in chunks of 
       { minLength: 1 },
     ),
     mark: fc.constantFrom("", "\ufeff"),
-    end: fc.constantFrom("\n", "\r\n", "\r"),
+    end: fc.constantFrom("\n", "\r\n"),
     isEnded: fc.boolean(),
     encode: fc.constantFrom(...ENCODERS),
     chunkBytes: fc.integer({ min: 1, max: 40 }),
@@ -44,8 +44,8 @@ test("the same lines come out in any encoding, with any line ends, in chunks of 
   );
 });
 
-test("empty lines are counted, and a Ctrl-Z at the end is dropped", async () => {
-  const lines = await linesIn(Buffer.from("a\r\n\r\n\nb\u001a"), 1);
+test("empty lines are counted", async () => {
+  const lines = await linesIn(Buffer.from("a\r\n\r\n\nb"), 1);
 
   expect(lines).toEqual(["a", "", "", "b"].map((text, at) => ({ number: at + 1, text })));
 });
@@ -53,10 +53,16 @@ test("empty lines are counted, and a Ctrl-Z at the end is dropped", async () => 
 test.each([
   ["too long", Buffer.from(`${"x".repeat(100)}\nok`), "the line has 100 B, and a line may have 10 B"],
   ["not UTF-8", Buffer.from("Müller\nok", "latin1"), "the line is not UTF-8"],
-  ["half a surrogate pair", Buffer.from("a\ud83d\nok", "utf16le"), "the line is not valid UTF-16"],
 ])("a line that is %s is refused alone", async (_, bytes, problem) => {
   expect(await linesIn(bytes, 7, 10)).toEqual([
     { number: 1, problem: expect.stringContaining(problem) as string },
     { number: 2, text: "ok" },
   ]);
+});
+
+test.each([
+  ["half a surrogate pair", Buffer.from("\ufeffa\ud83d\nok", "utf16le")],
+  ["half a code unit at its end", Buffer.from("\ufeffok", "utf16le").subarray(0, -1)],
+])("textLines throws when UTF-16 has %s", async (_, bytes) => {
+  await expect(linesIn(bytes, 7)).rejects.toThrow("starts as UTF-16, but is damaged or truncated");
 });
