@@ -3,6 +3,7 @@
 
 import { SLOT_COUNT, type Slot } from "../ids.ts";
 import { codeUnitAt } from "../text/code-units.ts";
+import { utf8Word } from "../text/utf8.ts";
 
 /** The xxHash functions. `io/hashes.ts` loads the real ones; tests may inject predictable ones. */
 export interface Hashes {
@@ -72,15 +73,7 @@ export function crc16(text: string, start = 0, end = text.length): number {
       point = isPair ? 0x10000 + ((unit - 0xd800) << 10) + (low - 0xdc00) : 0xfffd;
       if (isPair) index++;
     }
-    if (point < 0x800) {
-      crc = crc16Byte(crc, 0xc0 | (point >> 6));
-    } else if (point < 0x10000) {
-      crc = crc16Byte(crc16Byte(crc, 0xe0 | (point >> 12)), 0x80 | ((point >> 6) & 0x3f));
-    } else {
-      crc = crc16Byte(crc16Byte(crc, 0xf0 | (point >> 18)), 0x80 | ((point >> 12) & 0x3f));
-      crc = crc16Byte(crc, 0x80 | ((point >> 6) & 0x3f));
-    }
-    crc = crc16Byte(crc, 0x80 | (point & 0x3f));
+    for (let word = utf8Word(point); word !== 0; word >>>= 8) crc = crc16Byte(crc, word & 0xff);
   }
   return crc;
 }

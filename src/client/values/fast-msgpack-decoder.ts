@@ -11,6 +11,7 @@
 
 import { filledArray } from "../../base/structures/filled-array.ts";
 import { codeUnitAt, sliceOf } from "../../base/text/code-units.ts";
+import { isAscii } from "../../base/text/utf8.ts";
 import {
   DEFINITION,
   FIRST_ID,
@@ -20,7 +21,6 @@ import {
   STRUCTURES_MAX,
 } from "./msgpack-record-format.ts";
 import { addProperty, assemble, type Properties, type Shape, Shapes } from "./shapes.ts";
-import { isAscii, readShortText } from "./short-text.ts";
 import { readTimestamp, TIMESTAMP } from "./timestamps.ts";
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 import { decodeWtf8 } from "./wtf8.ts";
@@ -332,9 +332,7 @@ export class FastMsgpackDecoder {
     const start = this.#skip(size);
     const end = start + size;
     if (end > this.#end) return NOT_PLAIN;
-    if (size > CHECKED_BYTES_MAX) return decodeText(bytes, start, end);
-    if (!isAscii(this.#view, start, end))
-      return readShortText(bytes, start, end) ?? decodeText(bytes, start, end);
+    if (size > CHECKED_BYTES_MAX || !isAscii(this.#view, start, end)) return decodeText(bytes, start, end);
     if (size > SHORT_BYTES) return bytes.toString("latin1", start, end);
     if (end > this.#windowStart + this.#window.length) {
       this.#window = bytes.toString("latin1", start, Math.min(start + WINDOW_BYTES, this.#end));

@@ -12,6 +12,7 @@
 //    name, never by `Object.values`, and a listing that differs from the first fails.
 
 import { codeUnitAt } from "../../base/text/code-units.ts";
+import { writeUtf8 } from "../../base/text/utf8.ts";
 import {
   textHeaderSize,
   writeArrayHeader,
@@ -30,7 +31,6 @@ import {
 } from "./msgpack-record-format.ts";
 import { kindOf } from "./object-kinds.ts";
 import { type Properties, SHAPE_NAMES_MAX, type Shape, Shapes, startsWithDigit } from "./shapes.ts";
-import { writeShortText } from "./short-text.ts";
 import { writeTimestamp } from "./timestamps.ts";
 import {
   isWellFormed,
@@ -39,7 +39,6 @@ import {
   VALUE_CONTAINERS_MAX,
   VALUE_DEPTH_MAX,
 } from "./validate-value.ts";
-import { encodeWtf8 } from "./wtf8.ts";
 
 const BUFFER_BYTES_MIN = 8 * 1024;
 /** A buffer that has grown beyond this size is released after use. */
@@ -233,11 +232,12 @@ export class FastMsgpackEncoder {
   #anyText(text: string, at: number): number {
     const bytes = this.#bytes;
     const start = writeTextHeader(this.#view, at, text.length);
-    let size = text.length < SHORT_TEXT ? writeShortText(bytes, start, text) : -1;
-    if (size < 0) {
+    let size: number;
+    if (text.length < SHORT_TEXT && !needsExtension(text)) size = writeUtf8(bytes, start, text);
+    else {
       size = bytes.write(text, start);
       if (size === text.length) return start + size;
-      if (!isWellFormed(text)) bytes.set(encodeWtf8(text), start);
+      if (!isWellFormed(text)) writeUtf8(bytes, start, text);
       else if (needsExtension(text)) return FAILED;
     }
     const target = at + textHeaderSize(size);

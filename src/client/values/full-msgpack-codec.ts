@@ -10,6 +10,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
+import { utf8Bytes } from "../../base/text/utf8.ts";
 import { addExtension, Packr, Unpackr } from "../../wire/msgpack.ts";
 import { packError, unpackError } from "./error-codec.ts";
 import { writeHead, writeTextHeader } from "./msgpack-heads.ts";
@@ -17,7 +18,7 @@ import { kindOf } from "./object-kinds.ts";
 import { packView, unpackView } from "./typed-arrays.ts";
 import { CUT_TEXT, type CutText, scanValue } from "./validate-msgpack.ts";
 import { checkValue, isCut, jsonOf, needsExtension, type ValueNeeds } from "./validate-value.ts";
-import { decodeWtf8, encodeWtf8, SURROGATE_LEAD } from "./wtf8.ts";
+import { decodeWtf8, SURROGATE_LEAD } from "./wtf8.ts";
 
 /** Wraps a value that is packed as a msgpack extension. Not exported, so user values never contain one. */
 class StandIn<T> {
@@ -66,7 +67,7 @@ addExtension({
 addExtension({
   Class: PackedCutText,
   type: CUT_TEXT,
-  pack: ({ subject }: PackedCutText) => encodeWtf8(subject),
+  pack: ({ subject }: PackedCutText) => utf8Bytes(subject),
   unpack: (bytes: Uint8Array) => decodeWtf8(Buffer.from(bytes)),
 });
 

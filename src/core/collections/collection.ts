@@ -7,7 +7,7 @@
 // 2. `#order` holds the members' IDs in rank order: by score in a sorted set, by ID in a hash or a set.
 // 3. Only `rollback` frees bytes for reuse, so other members and payloads that were returned stay valid.
 
-import { asciiText } from "../../base/text/ascii.ts";
+import { asciiText } from "../../base/text/utf8.ts";
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
   type CollectionKind,

@@ -3,7 +3,7 @@
 
 import { assertNever } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import { asciiBytes, asciiText } from "../../base/text/ascii.ts";
+import { asciiText, utf8Bytes } from "../../base/text/utf8.ts";
 import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
 import {
   asPinned,
@@ -148,7 +148,7 @@ function increment(
   }
   const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
   // Adding 0 turns a sum of -0 into 0.
-  const number = { value: asciiBytes(String(sum + 0)), format: VALUE_FORMAT.number };
+  const number = { value: utf8Bytes(String(sum + 0)), format: VALUE_FORMAT.number };
   const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: metadata }, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;
   return { type: "write", outcome: sum + 0, value, format, expiresAt };

@@ -8,8 +8,8 @@
 // the same result: the prepared entry's version, with a higher origin (the tie-breaker between equal
 // versions). So the outcome is newer than the prepared entry and older than every later write.
 
-import { asciiText } from "../../base/text/ascii.ts";
 import { codeUnitAt } from "../../base/text/code-units.ts";
+import { asciiText } from "../../base/text/utf8.ts";
 import {
   type Change,
   type Content,

@@ -1,12 +1,12 @@
 // A reusable buffer for the key of the current call, encoded once as records store it: UTF-8 in 32-bit words,
 // the last one padded with zeros. The store then hashes, compares and copies the key by words, without
-// reading the string again.
+// reading the string again. The first byte is in a word's lowest 8 bits, whatever the machine's endianness.
 
 import type { Hashes } from "../../base/hashing/hash.ts";
 import { codeUnitAt } from "../../base/text/code-units.ts";
+import { readUtf8, utf8Length, writeUtf8 } from "../../base/text/utf8.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 import { KEY_BYTES_MAX } from "./record-layout.ts";
-import { utf8Length, writeUtf8 } from "./utf8.ts";
 
 /** Mask of the highest bit of each byte in a word. Any such bit marks a non-ASCII byte. */
 const NOT_ASCII = 0x8080_8080 | 0;
@@ -14,6 +14,8 @@ const NOT_ASCII = 0x8080_8080 | 0;
 /** Holds one encoded key at a time, with its length and hash. */
 export class KeyBuffer {
   readonly #words = new Int32Array((KEY_BYTES_MAX >> 2) + 1);
+  /** Holds a key that is not ASCII on its way into the words. */
+  readonly #bytes = new Uint8Array(KEY_BYTES_MAX);
   readonly #hashes: Hashes;
   #length = 0;
   #hash = 0;
@@ -35,7 +37,7 @@ export class KeyBuffer {
   set(text: string): void {
     if (!this.#isAscii(text)) {
       this.#length = utf8Length(text);
-      if (this.#length <= KEY_BYTES_MAX) writeUtf8(text, this.#words);
+      if (this.#length <= KEY_BYTES_MAX) this.#encode(text);
       this.#hash = this.#hashes.hash32(text) | 0;
       return;
     }
@@ -67,6 +69,14 @@ export class KeyBuffer {
     this.#length = keyBytes;
     this.#hash = hashWords32(words, keyBytes) | 0;
     return true;
+  }
+
+  #encode(text: string): void {
+    const words = this.#words;
+    const bytes = this.#bytes;
+    const length = writeUtf8(bytes, 0, text);
+    for (let at = 0; at < length; at++)
+      words[at >> 2] = ((at & 3) === 0 ? 0 : words[at >> 2]!) | (bytes[at]! << ((at & 3) * 8));
   }
 
   /** Fast path: encodes an ASCII key. Returns false for other keys. */
@@ -111,4 +121,16 @@ export class KeyBuffer {
     const count = (this.#length + 3) >> 2;
     for (let index = 0; index < count; index++) words[at + index] = own[index]!;
   }
+}
+
+/** Decodes the stored key of `length` bytes at word `start`. */
+export function readKey(words: Int32Array, start: number, length: number): string {
+  const bytes = new Array<number>(length);
+  let bits = 0;
+  for (let at = 0; at < length; at++) {
+    bytes[at] = (words[start + (at >> 2)]! >>> ((at & 3) * 8)) & 0xff;
+    bits |= bytes[at]!;
+  }
+  // Only valid keys are stored.
+  return bits < 0x80 ? String.fromCharCode.apply(undefined, bytes) : readUtf8(bytes, 0, length)!;
 }

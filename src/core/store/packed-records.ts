@@ -3,6 +3,7 @@
 
 import { slotOfKey, slotOfPacked } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
+import { readUtf8, utf8Length, writeUtf8 } from "../../base/text/utf8.ts";
 import type { Entry } from "../messages/values.ts";
 import {
   copyKey,
@@ -15,7 +16,6 @@ import {
   writeLengths,
   writeStamp,
 } from "./packed-entry.ts";
-import { readUtf8, utf8Length, writeUtf8 } from "./utf8.ts";
 
 /** A writer allocates buffers up to this size itself. Frames with more records hand theirs back. */
 const OWN_BYTES_MAX = 64 * 1024;
@@ -47,11 +47,8 @@ export class RecordWriter {
 
   entry(slot: Slot, entry: Entry): void {
     const keyBytes = utf8Length(entry.key);
-    const words = new Int32Array((keyBytes + 3) >> 2);
-    writeUtf8(entry.key, words);
     const at = this.#header(slot, entry, keyBytes, entry.value?.length);
-    for (let index = 0; index < keyBytes; index++)
-      this.#bytes[at + index] = words[index >> 2]! >>> ((index & 3) * 8);
+    writeUtf8(this.#bytes, at, entry.key);
     if (entry.value !== undefined) this.#bytes.set(entry.value, at + keyBytes);
   }
 
@@ -99,7 +96,7 @@ export class RecordReader {
     const plainSlot = slotOfPacked(view, keyAt, keyBytes);
     if (plainSlot !== undefined) return plainSlot === this.slot;
     const key = keyOfPacked(this.packed);
-    return utf8Length(key) === keyBytes && slotOfKey(key) === this.slot;
+    return key !== undefined && utf8Length(key) === keyBytes && slotOfKey(key) === this.slot;
   }
 
   /** Moves to the next record. Returns false if there is no whole one. */
@@ -153,18 +150,10 @@ export function entryOfPacked(packed: PackedEntry): Entry {
     packed;
   const value =
     valueBytes === undefined ? undefined : new Uint8Array(view.buffer, view.byteOffset + valueAt, valueBytes);
-  return { key: keyOfPacked(packed), version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
+  // The decoder of the message has checked `hasValidKey`.
+  return { key: keyOfPacked(packed)!, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
 }
 
-function keyOfPacked({ view, keyAt, keyBytes }: PackedEntry): string {
-  const units = new Array<number>(keyBytes);
-  let bits = 0;
-  for (let index = 0; index < keyBytes; index++) {
-    units[index] = view.getUint8(keyAt + index);
-    bits |= units[index]!;
-  }
-  if (bits < 0x80) return String.fromCharCode.apply(null, units);
-  const words = new Int32Array((keyBytes + 3) >> 2);
-  for (let index = 0; index < keyBytes; index++) words[index >> 2]! |= units[index]! << ((index & 3) * 8);
-  return readUtf8(words, 0, keyBytes);
+function keyOfPacked({ view, keyAt, keyBytes }: PackedEntry): string | undefined {
+  return readUtf8(new Uint8Array(view.buffer, view.byteOffset + keyAt, keyBytes), 0, keyBytes);
 }

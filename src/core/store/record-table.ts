@@ -14,7 +14,7 @@ import type { Entry } from "../messages/values.ts";
 import { METADATA_BYTES_MAX, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { DatabaseCounts } from "./database-counts.ts";
 import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
-import type { KeyBuffer } from "./key-buffer.ts";
+import { type KeyBuffer, readKey } from "./key-buffer.ts";
 import { LargestValues } from "./largest-values.ts";
 import { copyValue, type PackedEntry } from "./packed-entry.ts";
 import {
@@ -60,7 +60,6 @@ import type { SegmentPool } from "./segment-pool.ts";
 import { SlotCounters } from "./slot-counters.ts";
 import { SlotIndex } from "./slot-index.ts";
 import type { EntryHead, HashedVersion } from "./store.ts";
-import { readUtf8 } from "./utf8.ts";
 import { copyWords, ValueBuffers } from "./value-buffers.ts";
 
 /** Values above this share of a segment are split into chunks, to limit waste at the end of segments. */
@@ -220,7 +219,7 @@ export class RecordTable {
   keyOf(ref: number): string {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
-    return readUtf8(words, keyAt(words, at), keyBytesAt(words, at));
+    return readKey(words, keyAt(words, at), keyBytesAt(words, at));
   }
 
   /** The entry with a copy of its stored bytes, which include any patches. */

@@ -3,7 +3,7 @@
 // a read followed by a compare-and-set.
 
 import type { ErrorCode } from "../../base/errors.ts";
-import { asciiBytes } from "../../base/text/ascii.ts";
+import { utf8Bytes } from "../../base/text/utf8.ts";
 import type { Collection } from "../collections/collection.ts";
 import {
   COLLECTION_MEMBERS_MAX,
@@ -169,7 +169,7 @@ function increment(
   if (!Number.isFinite(sum) || isInexact)
     return refusal("ERR_NOT_A_NUMBER", `Cannot increment ${base} by ${by}: the sum is out of range`);
   const payload = isHash
-    ? fieldPayload(VALUE_FORMAT.number, asciiBytes(String(sum)), collection.expiresAt(rank))
+    ? fieldPayload(VALUE_FORMAT.number, utf8Bytes(String(sum)), collection.expiresAt(rank))
     : scorePayload(sum);
   collection.put(member, payload);
   return sum;

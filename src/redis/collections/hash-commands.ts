@@ -2,7 +2,7 @@
 // client wrote is a string to an SDK client, and a number that an SDK client wrote is digits to a Redis
 // client.
 
-import { asciiBytes } from "../../base/text/ascii.ts";
+import { utf8Bytes } from "../../base/text/utf8.ts";
 import { type Collection, textOf } from "../../core/collections/collection.ts";
 import {
   fieldOf,
@@ -101,7 +101,7 @@ function numberText(hash: Collection, field: Uint8Array): string {
 
 /** Stores the result of an increment, which keeps the field's expiry. */
 function putNumber(hash: Collection, field: Uint8Array, format: number, text: string): void {
-  hash.put(field, fieldPayload(format, asciiBytes(text), hash.expiresAt(hash.rankOf(field))));
+  hash.put(field, fieldPayload(format, utf8Bytes(text), hash.expiresAt(hash.rankOf(field))));
 }
 
 export const HASH_COMMANDS: CollectionCommands = {

@@ -5,7 +5,7 @@
 // 3. A retried edit answers the same count as its first attempt would have, even if it deleted the key.
 
 import { checkKey, type KeyOperation } from "../../../cluster/linearizability.ts";
-import { asciiBytes, asciiText } from "../../../src/base/text/ascii.ts";
+import { asciiText, utf8Bytes } from "../../../src/base/text/utf8.ts";
 import { Collection } from "../../../src/core/collections/collection.ts";
 import {
   fieldPayload,
@@ -121,7 +121,7 @@ export class CollectionCallers extends Callers {
 
   #readAll({ client, done }: Call, kind: CollectionKind): void {
     const callMs = this.world.nowMs;
-    const select = packSelection(kind, byMembers(MEMBERS.map(asciiBytes)), 0);
+    const select = packSelection(kind, byMembers(MEMBERS.map(utf8Bytes)), 0);
     const part = this.#isLarge ? ({ wantsVersion: true, select } as const) : {};
     this.call(client, { f: "get", key: keyOf(kind), read: "quorum", ...part }, (result) => {
       if (result.ok) {
@@ -206,11 +206,11 @@ export class CollectionCallers extends Callers {
     names: readonly string[],
     number: number,
   ): Change {
-    const field = fieldPayload(VALUE_FORMAT.number, asciiBytes(String(number)));
+    const field = fieldPayload(VALUE_FORMAT.number, utf8Bytes(String(number)));
     const payload = { hash: field, set: NO_PAYLOAD, sortedSet: scorePayload(number) }[kind];
     const members = packRecords(
       kind,
-      names.map((name): MemberRecord => [asciiBytes(name), payload]),
+      names.map((name): MemberRecord => [utf8Bytes(name), payload]),
     );
     return {
       type: "edit",

@@ -2,7 +2,7 @@
 // makes them. Invariant: the keys hold what the last commit left, and a commit changes all its keys or none.
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import { asciiBytes } from "../../../src/base/text/ascii.ts";
+import { utf8Bytes } from "../../../src/base/text/utf8.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
@@ -145,6 +145,6 @@ function itemOf([key, text]: readonly [string, string | undefined]): Transaction
   const content =
     text === undefined
       ? ({ value: undefined, format: 0 } as const)
-      : asPinned({ value: asciiBytes(text), format: VALUE_FORMAT.text });
+      : asPinned({ value: utf8Bytes(text), format: VALUE_FORMAT.text });
   return { key, condition: "none", ifVersion: 0, isRead: false, expiresAt: 0, ...content };
 }

@@ -7,7 +7,7 @@
 // 1. A lineage that began before a removal is not seen after it, in any write mode.
 // 2. Each key's calls are linearizable, with a removal as a delete. So a removal spares later writes.
 
-import { asciiBytes } from "../../../src/base/text/ascii.ts";
+import { utf8Bytes } from "../../../src/base/text/utf8.ts";
 import { Collection } from "../../../src/core/collections/collection.ts";
 import {
   type MemberRecord,
@@ -35,10 +35,10 @@ export const NO_SURVIVOR = "no write carries data past a removal";
 const LINEAGE = 1_000_000;
 const WRITERS = 5;
 const PREFIX = "removed:";
-const TAG = { hash: 7, text: asciiBytes("removed") };
-const MEMBER = asciiBytes("n");
+const TAG = { hash: 7, text: utf8Bytes("removed") };
+const MEMBER = utf8Bytes("n");
 const BALLAST = Array.from({ length: 8 }, (_, index): MemberRecord => {
-  return [asciiBytes(String(index).padStart(40, "~")), scorePayload(0)];
+  return [utf8Bytes(String(index).padStart(40, "~")), scorePayload(0)];
 });
 
 interface Subject {
@@ -247,7 +247,7 @@ function encode({ kind, isTagged }: Subject, number: number): Encoded {
           format: VALUE_FORMAT.msgpack,
           value: packRecords(kind, [...BALLAST, [MEMBER, scorePayload(number)]]),
         }
-      : { format: VALUE_FORMAT.text, value: asciiBytes(String(number).padEnd(kind === "large" ? 1_500 : 0)) };
+      : { format: VALUE_FORMAT.text, value: utf8Bytes(String(number).padEnd(kind === "large" ? 1_500 : 0)) };
   return isTagged ? { format: VALUE_FORMAT.msgpack, value: tagged(encoded) } : encoded;
 }
 
@@ -260,7 +260,7 @@ function successorOf(found: Found): Omit<Extract<Change, { type: "put" }>, "type
 }
 
 function incrementOf({ kind, isTagged }: Subject): Change {
-  const metadata = isTagged && { metadata: tagged({ format: VALUE_FORMAT.text, value: asciiBytes("") }) };
+  const metadata = isTagged && { metadata: tagged({ format: VALUE_FORMAT.text, value: utf8Bytes("") }) };
   if (kind !== "sortedSet") return { type: "increment", by: 1, ttlMs: 0, ...metadata };
   const members = packRecords(kind, [[MEMBER, scorePayload(1)]]);
   return { type: "edit", operation: "increment", members, by: 1, ttlMs: 0, metadata: undefined, ...metadata };

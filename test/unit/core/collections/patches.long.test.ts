@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
-import { asciiBytes, asciiText } from "../../../../src/base/text/ascii.ts";
+import { asciiText, utf8Bytes } from "../../../../src/base/text/utf8.ts";
 import { Collection } from "../../../../src/core/collections/collection.ts";
 import {
   COLLECTION_KINDS,
@@ -48,8 +48,8 @@ const namesOf = (found: Collection): string[] =>
   ranksBetween(0, found.size).map((rank) => asciiText(found.member(rank)));
 
 function recordOf(kind: CollectionKind, id: number, expiresAt = 0): MemberRecord {
-  const payload = kind === "hash" ? fieldPayload(1, asciiBytes("value"), expiresAt) : scorePayload(expiresAt);
-  return [asciiBytes(`m${id}`), kind === "set" || kind === "list" ? NO_PAYLOAD : payload];
+  const payload = kind === "hash" ? fieldPayload(1, utf8Bytes("value"), expiresAt) : scorePayload(expiresAt);
+  return [utf8Bytes(`m${id}`), kind === "set" || kind === "list" ? NO_PAYLOAD : payload];
 }
 
 function filled(kind: CollectionKind, size: number): Collection {
@@ -213,7 +213,7 @@ test("reads skip expired fields, and the store frees a hash with its last field"
   for (const id of [1, 2, 3]) hash.put(...recordOf("hash", id, WALL_MS + id));
   const store = new SegmentStore({ bytesMax: 2 ** 20 }, hashes);
   store.merge(SLOT, entry(hash.encode()), WALL_MS);
-  const named = byMembers(["m1", "m3"].map(asciiBytes));
+  const named = byMembers(["m1", "m3"].map(utf8Bytes));
 
   for (const selection of [named, byRanks(0, -1), selectionOf("scan"), selectionOf("random", { count: 1 })]) {
     const { found, size } = parseSelected(

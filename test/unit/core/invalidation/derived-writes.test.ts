@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
-import { asciiBytes } from "../../../../src/base/text/ascii.ts";
+import { utf8Bytes } from "../../../../src/base/text/utf8.ts";
 import { newestOf } from "../../../../src/core/invalidation/invalidate-task.ts";
 import { type Change, type Entry, VALUE_FORMAT } from "../../../../src/core/messages/values.ts";
 import { PENDING_MAX } from "../../../../src/core/replica/pending-cutoffs.ts";
@@ -19,7 +19,7 @@ const BY_TAG = { tags: [[7, CUTOFF]], prefixes: [], taggedVersion: 0 } as const;
 const BY_PREFIX = { tags: [], prefixes: [["key", CUTOFF]], taggedVersion: 0 } as const;
 const INCREMENT: Change = { type: "increment", by: 1, ttlMs: 0 };
 const TOUCH: Change = { type: "touch", ttlMs: 0 };
-const COUNTER = { format: VALUE_FORMAT.number, value: asciiBytes("4") };
+const COUNTER = { format: VALUE_FORMAT.number, value: utf8Bytes("4") };
 
 let hashes: Hashes;
 
@@ -28,10 +28,10 @@ beforeAll(async () => {
 });
 
 function tagged(text: string): { format: 0; value: Uint8Array } {
-  const tags = [{ hash: 7, text: asciiBytes("tag") }];
+  const tags = [{ hash: 7, text: utf8Bytes("tag") }];
   return {
     format: 0,
-    value: withMetadata(asciiBytes(text), VALUE_FORMAT.text, { staleMs: 0, loadMs: 0, tags }),
+    value: withMetadata(utf8Bytes(text), VALUE_FORMAT.text, { staleMs: 0, loadMs: 0, tags }),
   };
 }
 
@@ -81,7 +81,7 @@ describe.each(["async", "quorum", "all"] as const)("between the steps of a remov
     trio.node("b").store.invalidate(BY_PREFIX);
 
     expect(trio.reply(id)).toMatchObject({ outcome: true });
-    expect(bareValue(trio.entryIn("b", key)!).value).toEqual(expected && asciiBytes(expected));
+    expect(bareValue(trio.entryIn("b", key)!).value).toEqual(expected && utf8Bytes(expected));
   });
 
   test("a plain set stays, even if its value was copied with an old data version", () => {
@@ -91,7 +91,7 @@ describe.each(["async", "quorum", "all"] as const)("between the steps of a remov
     trio.write(key, TOUCH, { write });
     trio.node("b").store.invalidate(BY_TAG);
 
-    expect(bareValue(trio.entryIn("b", key)!).value).toEqual(asciiBytes("new"));
+    expect(bareValue(trio.entryIn("b", key)!).value).toEqual(utf8Bytes("new"));
   });
 });
 
@@ -110,7 +110,7 @@ test("increment adds no bytes to a counter while another prefix is removed", () 
 
   trio.write(key, INCREMENT);
 
-  expect(trio.entryIn("b", key)?.value).toEqual(asciiBytes("5"));
+  expect(trio.entryIn("b", key)?.value).toEqual(utf8Bytes("5"));
 });
 
 test("increment takes the data version off a counter once no removal is pending", () => {
@@ -118,7 +118,7 @@ test("increment takes the data version off a counter once no removal is pending"
 
   trio.write(key, INCREMENT);
 
-  expect(trio.entryIn("b", key)).toMatchObject({ ...COUNTER, value: asciiBytes("5") });
+  expect(trio.entryIn("b", key)).toMatchObject({ ...COUNTER, value: utf8Bytes("5") });
 });
 
 test("increment falls back to a prepare phase when only the other replicas know of a pending clear", () => {
