@@ -92,7 +92,13 @@ function show(value: unknown): string {
     const text = redact(value);
     return JSON.stringify(text.length > 100 ? `${text.slice(0, 100)}...` : text);
   }
-  if (Array.isArray(value)) return "an array";
-  if (typeof value === "object" && value !== null) return "an object";
+  if (typeof value === "object" && value !== null) return describeObject(value);
   return typeof value === "function" ? "a function" : String(value);
+}
+
+/** Names the kind of an object for a message, without its contents. */
+export function describeObject(value: object): string {
+  if (Array.isArray(value)) return "an array";
+  const type = Object.prototype.toString.call(value).slice(8, -1);
+  return type === "Object" ? "an object" : `an object of type ${type.slice(0, 40)}`;
 }

@@ -185,9 +185,9 @@ export class Cache<V = unknown> {
 
   /**
    * Stores a value: anything that msgpack can encode, plus Map, Set, Date, BigInt, typed arrays and
-   * `undefined` inside objects. Strings and byte arrays are returned unchanged (a Buffer as a Uint8Array,
-   * unless option `buffers` is set), class instances as plain objects, and errors with their own properties
-   * but no stack. The value is copied immediately. With `set<User>(...)`, the compiler checks its type.
+   * `undefined` inside objects. Bytes are returned as a Buffer (a Uint8Array inside an object stays one),
+   * class instances as plain objects, and errors with their own properties but no stack. An instance whose
+   * state is all private is refused. The value is copied immediately. With `set<User>(...)`, the compiler checks its type.
    *
    * @param options Options, or just the ttl.
    * @returns `true` if stored, `false` if the condition did not hold

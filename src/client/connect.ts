@@ -20,7 +20,10 @@ import { withStartAdvice } from "./driver/first-connection.ts";
  * await cache.set("greeting", "hello");
  * ```
  */
-export async function connect(target: string | ConnectTarget, options: CacheOptions = {}): Promise<Cache> {
+export async function connect(
+  target: string | URL | ConnectTarget,
+  options: CacheOptions = {},
+): Promise<Cache> {
   return new Cache(await connectDriver(target, options));
 }
 

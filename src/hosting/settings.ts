@@ -2,6 +2,7 @@
 // `ringhold` command also reads. An option wins over a variable, and an empty variable counts as unset.
 
 import { CacheError, invalidOption } from "../base/errors.ts";
+import { isRecord } from "../base/is-record.ts";
 import { parseDurationSetting } from "../base/text/units.ts";
 import type { CacheOptions } from "../client/calls/options.ts";
 import type { TlsOptions } from "../io/links/link.ts";
@@ -75,11 +76,14 @@ type Variables = (name: string) => string | undefined;
 
 /** @throws {CacheError} ERR_INVALID_OPTION for settings that conflict, or a file that cannot be read */
 export function resolveSettings(options: CreateCacheOptions, environment: NodeJS.ProcessEnv): Settings {
-  if (!isObject(options)) throw invalidOption("options", "an object", typeof options);
+  // A URL may hold a secret, so the error does not show a string.
+  const received = typeof options === "object" ? options : typeof options;
+  if (!isRecord(options as unknown))
+    throw invalidOption("options", "an object (a cluster's URL goes in RINGHOLD_URL)", received);
   const { node = {}, inProcess, shared, ...given } = options;
   for (const [name, value = false] of Object.entries({ inProcess, shared }))
     if (typeof value !== "boolean") throw invalidOption(name, "true or false", value);
-  if (!isObject(node)) throw invalidOption("node", "an object", node);
+  if (!isRecord(node as unknown)) throw invalidOption("node", "an object", node);
   const reserved = RESERVED.find((name) => name in defined(node));
   if (reserved !== undefined)
     throw conflict(`node.${reserved}`, `Option node.${reserved} is not allowed: ${INSTEAD}`);
@@ -191,10 +195,6 @@ function clientTls(variable: Variables): TlsOptions | undefined {
 
 function conflict(option: string, message: string): CacheError {
   return new CacheError("ERR_INVALID_OPTION", message, { details: { option } });
-}
-
-function isObject(value: unknown): boolean {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function defined<T extends object>(options: T): T {

@@ -14,6 +14,7 @@ import {
 import { parseJoinUrl } from "../base/connection/cluster-url.ts";
 import { CacheError, invalidOption } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
+import { isRecord } from "../base/is-record.ts";
 import { nearestName } from "../base/text/did-you-mean.ts";
 import { shortenName } from "../base/text/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../base/text/units.ts";
@@ -258,7 +259,7 @@ export function resolveNodeOptions(
   input: NodeOptions,
   defaultName: (listen: Address, advertise: Address | undefined) => string,
 ): ResolvedNodeOptions {
-  if (typeof input !== "object" || input === null) throw invalidOption("options", "an object", input);
+  if (!isRecord(input as unknown)) throw invalidOption("options", "an object", input);
   checkNames("", input, Object.keys(NODE_OPTIONS satisfies Record<keyof NodeOptions, 0>));
   const text = (name: "name" | "zone" | "cluster", fallback: string): string =>
     checkType(name, input[name] ?? fallback, "string", "a text");
@@ -396,7 +397,7 @@ function checkType<T>(name: string, value: T, type: "string" | "boolean" | "func
 /** Validates the names in a group of options, and returns those that are not `undefined`. */
 function part<T extends object>(name: string, input: Partial<T> | undefined, defaults: T): Partial<T> {
   if (input === undefined) return {};
-  if (typeof input !== "object" || input === null) throw invalidOption(name, "an object", input);
+  if (!isRecord(input as unknown)) throw invalidOption(name, "an object", input);
   checkNames(`${name}.`, input, Object.keys(defaults));
   return Object.fromEntries(Object.entries(input).filter(([, value]) => value !== undefined)) as Partial<T>;
 }

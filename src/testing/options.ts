@@ -1,6 +1,7 @@
 // The options of `startCluster`, and their conversion to the flags of the node processes.
 
 import { CacheError, invalidOption } from "../base/errors.ts";
+import { isRecord } from "../base/is-record.ts";
 import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
 
 const NODES_MAX = 64;
@@ -77,7 +78,7 @@ export function resolveClusterPlan(options: TestClusterOptions): ClusterPlan {
 }
 
 function checkNames(group: string, given: object, known: readonly string[]): void {
-  if (typeof given !== "object" || given === null) throw invalidOption(group, "an object", given);
+  if (!isRecord(given)) throw invalidOption(group, "an object", given);
   const option = Object.keys(given).find((name) => !known.includes(name));
   if (option === undefined) return;
   const message = `Unknown option ${option}: in startCluster, ${group} may have ${known.join(", ")}`;

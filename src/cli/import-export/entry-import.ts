@@ -87,7 +87,8 @@ async function storeEntry({ cache, redis }: ImportTarget, entry: LineEntry): Pro
   }
   await cache.set(key, value, {
     timeout: WRITE_MS_MAX,
-    ...(ttl === undefined ? {} : { ttl }),
+    // As a number, a TTL of some decades could be refused as a timestamp.
+    ...(ttl === undefined ? {} : { ttl: `${ttl}ms` }),
     ...(tags === undefined ? {} : { tags }),
     pinned,
     evictLast,

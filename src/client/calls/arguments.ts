@@ -1,7 +1,8 @@
 // Option types and argument validation. Arguments are checked before anything is sent, so a call with a bad
 // argument changes nothing. Each error names the argument, the expected value and the received one.
 
-import { CacheError } from "../../base/errors.ts";
+import { CacheError, describeObject } from "../../base/errors.ts";
+import { isRecord } from "../../base/is-record.ts";
 import { databaseOf, isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import { nearestName } from "../../base/text/did-you-mean.ts";
 import { parseDurationMs } from "../../base/text/units.ts";
@@ -12,6 +13,7 @@ import {
   WRITE_MODES,
   type WriteMode,
 } from "../../core/messages/values.ts";
+import { wallMs } from "../../io/time/clock.ts";
 import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import { READ_FROM, type ReadFrom } from "../core/contract/state-machine-types.ts";
@@ -161,6 +163,8 @@ export interface KeysOptions extends CallOptions {
 
 /** The longest TTL, about 8,900 years. The limit keeps expiry times within the safe integers. */
 const TTL_MS_MAX = 2 ** 48;
+/** A duration within 400 days of the time since 1970, which is over 50 years, is a timestamp by mistake. */
+const TIMESTAMP_WITHIN_MS = 400 * 86_400_000;
 /** The longest delay that a Node.js timer accepts. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -213,9 +217,8 @@ export function checkKeys(keys: unknown): readonly string[] {
 /** Checks a call's option names, timeout, signal and modes. Treats `undefined` as an empty object. */
 export function checkOptions<T extends CallOptions>(options: unknown, names: readonly string[]): T {
   if (options === undefined) return NO_OPTIONS as T;
-  if (typeof options !== "object" || options === null || Array.isArray(options)) {
-    throw invalidArgument("options", "an object", options);
-  }
+  if (!isRecord(options) && !inheritsOption(options, names))
+    throw invalidArgument("options", `an object with any of ${names.join(", ")}`, options);
   for (const name of Object.keys(options)) if (!names.includes(name)) throw unknownOption(name, names);
   const { timeout, signal, read, readFrom, write } = options as ReadOptions & WriteOptions;
   if (timeout !== undefined && !(typeof timeout === "number" && timeout >= 1 && timeout <= TIMER_MS_MAX)) {
@@ -226,6 +229,11 @@ export function checkOptions<T extends CallOptions>(options: unknown, names: rea
   checkOneOf("readFrom", readFrom, READ_FROM);
   checkOneOf("write", write, WRITE_MODES);
   return options as T;
+}
+
+/** Whether the value has one of the options as a getter of its class, as an AbortController has `signal`. */
+function inheritsOption(value: unknown, names: readonly string[]): value is object {
+  return typeof value === "object" && value !== null && names.some((name) => name in value);
 }
 
 function checkOneOf(name: string, value: string | undefined, allowed: readonly string[]): void {
@@ -242,6 +250,8 @@ export function checkLifetime(ttl: unknown): number {
 
 /** Returns a duration in milliseconds, rounded up. Throws ERR_INVALID_ARGUMENT unless it is above 0. */
 export function checkDuration(name: string, ttl: unknown): number {
+  if (typeof ttl === "number" && ttl > TIMER_MS_MAX && Math.abs(ttl - wallMs()) < TIMESTAMP_WITHIN_MS)
+    throw invalidArgument(name, "a duration, not a point in time (subtract Date.now())", ttl);
   const ms = typeof ttl === "string" ? parseDurationMs(ttl) : ttl;
   if (typeof ms === "number" && ms > 0 && ms <= TTL_MS_MAX) return Math.ceil(ms);
   const isTooLong = typeof ms === "number" && ms > TTL_MS_MAX;
@@ -307,9 +317,8 @@ export interface ManyEntry<V = unknown> {
 
 /** Normalises the argument of `setMany` (see `ManyEntries`) to a list. Checks the keys, not the values. */
 export function checkEntries(entries: unknown): readonly ManyEntry[] {
-  if (typeof entries !== "object" || entries === null) {
+  if (!isIterable(entries) && !isRecord(entries))
     throw invalidArgument("entries", "pairs of key and value, a Map, or an object", entries);
-  }
   return mapItems("entries", isIterable(entries) ? [...entries] : Object.entries(entries), checkEntry);
 }
 
@@ -376,8 +385,7 @@ function show(value: unknown): string {
   if (typeof value === "string")
     return JSON.stringify(value.length > 40 ? `${value.slice(0, 40)}...` : value);
   if (typeof value === "function") return "a function";
-  if (Array.isArray(value)) return "an array";
-  if (typeof value === "object" && value !== null) return "an object";
+  if (typeof value === "object" && value !== null) return describeObject(value);
   return typeof value === "bigint" ? `${value}n` : String(value);
 }
 

@@ -11,6 +11,9 @@ import { amended } from "../driver/call-errors.ts";
 /** A node's ERR_FORBIDDEN ends in the key, which may be a secret such as a session ID. */
 const QUOTED_KEY = /".*"$/s;
 
+/** A key or a lock's name may be a secret too. */
+const SECRET_DETAILS = ["key", "name"] as const;
+
 /** Errors that the application's own functions threw. They reach its callers unchanged. */
 const thrownByApplication = new WeakSet<CacheError>();
 
@@ -30,10 +33,17 @@ export function described(error: unknown, { operation, key, options }: FailedCal
   const details = key === undefined ? { operation } : { operation, key: key.slice(0, KEY_BYTES_MAX) };
   const message =
     error.code === "ERR_FORBIDDEN" ? error.message.replace(QUOTED_KEY, "this key") : error.message;
-  const copy = amended(error, { message, details });
+  const copy = withHiddenNames(amended(error, { message, details }));
   // A bad argument is found during the call itself, so its own stack shows a caller that does not await.
   if (error.code === "ERR_INVALID_ARGUMENT") copy.stack = `${error.stack}${framesOf(copy)}`;
   return copy;
+}
+
+/** Makes `details.key` and `details.name` non-enumerable, and returns the error: loggers then omit them. */
+export function withHiddenNames(error: CacheError): CacheError {
+  for (const name of SECRET_DETAILS)
+    if (name in error.details) Object.defineProperty(error.details, name, { enumerable: false });
+  return error;
 }
 
 /**

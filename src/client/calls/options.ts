@@ -5,6 +5,7 @@ import { types } from "node:util";
 import { SEEDS_MAX } from "../../base/connection/address.ts";
 import { type ClusterUrl, parseClusterUrl } from "../../base/connection/cluster-url.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
+import { isRecord } from "../../base/is-record.ts";
 import { shortenName } from "../../base/text/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../../base/text/units.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
@@ -79,7 +80,7 @@ export interface CacheOptions extends KeepOptions {
    */
   readonly lazy?: boolean | undefined;
   /**
-   * Whether bytes come back as a `Buffer`, also inside objects. Otherwise they are a plain `Uint8Array`.
+   * Whether a `Uint8Array` inside an object comes back as a `Buffer`, as all other bytes do.
    * @default false
    */
   readonly buffers?: boolean | undefined;
@@ -150,6 +151,7 @@ const OPTION_NAMES = Object.keys({
  * @throws {CacheError} ERR_INVALID_OPTION naming the option and, unless it is the secret, the value received
  */
 export function resolveClientOptions(target: unknown, options: unknown = {}): ResolvedClientOptions {
+  if (target instanceof URL) return resolveClientOptions(target.href, options);
   if (!isRecord(options))
     throw invalidOption("options", "an object", typeof options === "string" ? "a string" : options);
   if ("seeds" in options) throw invalidOption("seeds", "part of the first argument", options.seeds);
@@ -315,10 +317,6 @@ function oneOf<T extends string>(name: string, value: unknown, allowed: readonly
 function unknownOption(name: string): CacheError {
   const details = { option: name.slice(0, 100) };
   return new CacheError("ERR_INVALID_OPTION", unknownOptionText(name, OPTION_NAMES), { details });
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Drops the options whose value is `undefined`, so that they count as not given. */

@@ -15,6 +15,7 @@ import {
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
 import { wallMs } from "../../io/time/clock.ts";
 import { undecodable } from "./full-msgpack-codec.ts";
+import { ownBuffer } from "./typed-arrays.ts";
 import { isWellFormed } from "./validate-value.ts";
 
 /** A set member or hash field name. It is bytes only if a Redis client stored invalid UTF-8. */
@@ -93,7 +94,7 @@ export function decodeMember(bytes: Uint8Array): Member {
   try {
     return decoder.decode(bytes);
   } catch {
-    return new Uint8Array(bytes);
+    return ownBuffer(bytes);
   }
 }
 

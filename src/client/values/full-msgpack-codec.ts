@@ -114,8 +114,8 @@ export function unpackGeneral(stored: Uint8Array): unknown {
     writeHead(view, writeHead(view, 0, 0xc9, 4, size), CUT_TEXT),
   );
   try {
-    // Pass a plain Uint8Array: given a Buffer, msgpackr would decode binary fields as Buffers.
-    return unpackr.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
+    // Given a Buffer, msgpackr decodes binary fields as Buffers. A plain Uint8Array is an extension.
+    return unpackr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
   } catch (error) {
     throw undecodable("its msgpack contents are malformed", error);
   }
@@ -168,7 +168,9 @@ function rebuild(value: unknown, needs: ValueNeeds | undefined): unknown {
       return Array.from(subject as readonly unknown[], part);
     case "buffer":
     case "view":
-      return new PackedView(subject as ArrayBufferView | ArrayBuffer);
+      return subject.constructor === Buffer
+        ? subject
+        : new PackedView(subject as ArrayBufferView | ArrayBuffer);
     case "date":
       return new Date((subject as Date).getTime());
     case "error":

@@ -49,3 +49,8 @@ export function unpackView(packed: Uint8Array): ArrayBufferView | ArrayBuffer {
   if (View === undefined) throw new TypeError(`Unknown typed array type ${number}`);
   return new View(buffer);
 }
+
+/** Copies bytes into a Buffer outside Node's pool, so that its `buffer` holds nothing else. */
+export function ownBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.from(new Uint8Array(bytes).buffer);
+}

@@ -268,7 +268,11 @@ function objectProblem(value: object): string | undefined {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Object.prototype || prototype === Array.prototype || prototype === null) return undefined;
   const name = Object.prototype.toString.call(value).slice(8, -1);
-  if (name === "Object" || name === "Date") return undefined;
+  if (name === "Date") return undefined;
+  if (name === "Object")
+    return isOpaque(value)
+      ? "an instance without public fields, which would come back empty (give it toJSON)"
+      : undefined;
   if (ArrayBuffer.isView(value)) return viewNumber(value) === undefined ? `a ${name}` : undefined;
   const refused = REFUSED.find(([isOne]) => isOne(value));
   if (refused !== undefined) return refused[1];
@@ -276,6 +280,15 @@ function objectProblem(value: object): string | undefined {
   const isEmpty =
     Symbol.toStringTag in value && Object.keys(value).length === 0 && kindOf(value) === "object";
   return isEmpty ? `a ${name}, which would come back empty` : undefined;
+}
+
+/** Whether an instance has no property to store, but getters, methods or hidden properties that show state. */
+function isOpaque(value: object): boolean {
+  if (Object.keys(value).length > 0) return false;
+  // The last prototype is `Object.prototype`, of this or another `vm` context.
+  for (let part = value; Object.getPrototypeOf(part) !== null; part = Object.getPrototypeOf(part))
+    if (Reflect.ownKeys(part).some((name) => name !== "constructor")) return true;
+  return false;
 }
 
 function invalid(frames: readonly Frame[], problem: string): CacheError {

@@ -16,6 +16,7 @@ import { FastMsgpackEncoder } from "./fast-msgpack-encoder.ts";
 import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
 import { hasRecords } from "./msgpack-record-format.ts";
 import { Shapes } from "./shapes.ts";
+import { ownBuffer } from "./typed-arrays.ts";
 import { isWellFormed, tooLarge } from "./validate-value.ts";
 
 export interface EncodedValue {
@@ -131,7 +132,7 @@ export function decodeValue(format: ValueFormat, bytes: Uint8Array): unknown {
 function decodeSingle(format: ValueFormat, bytes: Uint8Array): unknown {
   switch (format) {
     case VALUE_FORMAT.bytes:
-      return new Uint8Array(bytes);
+      return ownBuffer(bytes);
     case VALUE_FORMAT.text:
       return decodeText(bytes);
     case VALUE_FORMAT.number: {

@@ -78,7 +78,7 @@ describe("ringhold snapshot", () => {
     const copies = other.cache();
     expect(await copies.getMany(["plain", "bytes", "map"])).toEqual([
       { a: [1, "ü"] },
-      new Uint8Array([0, 255]),
+      Buffer.of(0, 255),
       new Map([[1, 2n]]),
     ]);
     expect((await copies.getEntry("plain"))?.tags).toEqual(["some"]);
@@ -175,7 +175,7 @@ describe("ringhold snapshot import", () => {
       tags: ["t"],
     });
     expect(await cache.getMany(["bytes", "map", "far", "lock:mine", "app:lock:job"])).toEqual([
-      ...[Uint8Array.of(0, 255), new Map([[1n, new Date(5)]]), { n: 1 }, { holder: "me" }, undefined],
+      ...[Buffer.of(0, 255), new Map([[1n, new Date(5)]]), { n: 1 }, { holder: "me" }, undefined],
     ]);
   });
 

@@ -1,5 +1,6 @@
 // The public API of a hash: fields with values under one key.
 
+import { isRecord } from "../../../base/is-record.ts";
 import { TRACED_COLLECTION_CALLS } from "../../../base/traced-calls.ts";
 import { fieldOf, type MemberRecord } from "../../../core/collections/collection-format.ts";
 import { byRanks } from "../../../core/collections/selection.ts";
@@ -46,7 +47,7 @@ export class Hash<T extends object = Record<string, unknown>> {
   set(fields: Partial<T>, options?: WriteOptions): Promise<number>;
   async set(first: unknown, second?: unknown, third?: unknown): Promise<number> {
     const isOne = typeof first === "string";
-    if (!isOne && (typeof first !== "object" || first === null || Symbol.iterator in first))
+    if (!isOne && !isRecord(first))
       throw invalidArgument("fields", "a field's name, or an object of fields", first);
     const fields = isOne ? [[first, second]] : Object.entries(first);
     const { encode } = this.#key.ports;

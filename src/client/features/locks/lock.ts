@@ -3,6 +3,7 @@
 import { CacheError } from "../../../base/errors.ts";
 import { monotonicMs } from "../../../io/time/clock.ts";
 import { clearTimeout, setTimeout } from "../../../io/time/real-timers.ts";
+import { withHiddenNames } from "../../calls/failed-calls.ts";
 import {
   type LockAnswer,
   LockMachine,
@@ -127,6 +128,7 @@ export class Lock {
   #end(): void {
     if (this.#ended === undefined || this.#ended.signal.aborted) return;
     const why = this.#call.machine.isLeft ? "was released" : "could not be renewed in time";
-    this.#ended.abort(new CacheError("ERR_LOCKED", `The lock ${why}`, { details: { name: this.name } }));
+    const error = new CacheError("ERR_LOCKED", `The lock ${why}`, { details: { name: this.name } });
+    this.#ended.abort(withHiddenNames(error));
   }
 }

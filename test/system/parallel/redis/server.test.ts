@@ -112,7 +112,7 @@ describe("The Redis server", () => {
 
   test("keeps values that are no text, and refuses keys that are too long", async () => {
     await fresh();
-    const bytes = Uint8Array.of(0xff, 0, 0x0d, 0x0a, 0xfe);
+    const bytes = Buffer.of(0xff, 0, 0x0d, 0x0a, 0xfe);
     redis.write(encode([Buffer.from("SET"), Buffer.from("bytes"), bytes]));
     await redis.reply();
 

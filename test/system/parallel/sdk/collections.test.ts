@@ -135,7 +135,7 @@ describe("The SDK", () => {
     expect(await redis.ask("hincrby shared visits 3")).toBe(":5\r\n");
     expect(await redis.ask("hmget shared name visits")).toBe("*2\r\n$3\r\nAda\r\n$1\r\n5\r\n");
     await redis.ask('hset shared raw "\\xff"');
-    expect(await cache.hash("shared").getAll()).toEqual({ name: "Ada", visits: 5, raw: Uint8Array.of(255) });
+    expect(await cache.hash("shared").getAll()).toEqual({ name: "Ada", visits: 5, raw: Buffer.of(255) });
     expect(await redis.ask("type shared")).toBe("+hash\r\n");
   });
 });

@@ -1,5 +1,6 @@
 // The error of a failed call names the operation and the key in `details`, and its caller in the stack.
 
+import { inspect } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { described } from "../../../../src/client/calls/failed-calls.ts";
 import { type Cache, CacheError, connect, type EmbeddedNode } from "../../../../src/index.ts";
@@ -37,7 +38,7 @@ function expectDescribed(error: CacheError, operation: string, key: string | und
   expect(error).toBeInstanceOf(CacheError);
   expect([error.details.operation, error.details.key]).toEqual([operation, key]);
   expect(error.stack).toContain("awaitingFunction");
-  expect(error.stack).not.toContain(KEY);
+  expect(inspect(error, { depth: null }) + JSON.stringify(error)).not.toContain(KEY);
 }
 
 type Case = [operation: string, key: string | undefined, call: (cache: Cache) => Promise<unknown>];
@@ -148,7 +149,8 @@ test("ringhold lock names a held lock, which the SDK names only in details.key a
     "true",
   ]);
 
-  expect(details).toEqual({ operation: "lock", key: "nightly", name: "nightly" });
+  expect([details.operation, details.key, details.name]).toEqual(["lock", "nightly", "nightly"]);
+  expect(inspect(details)).not.toContain("nightly");
   expect(stack).not.toContain("lock nightly");
   expect(stderr).toContain("The lock nightly is already held");
 });

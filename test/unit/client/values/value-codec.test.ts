@@ -43,8 +43,8 @@ describe("encodeValue and decodeValue", () => {
     ["a text", "grüße 🎉", 1],
     ["an empty text", "", 1],
     ["a text with a byte order mark", "\ufeffx", 1],
-    ["bytes", new Uint8Array([0, 1, 255]), 2],
-    ["no bytes", new Uint8Array(0), 2],
+    ["bytes", Buffer.of(0, 1, 255), 2],
+    ["no bytes", Buffer.alloc(0), 2],
     ["an integer", 42, 3],
     ["a fraction", -0.1, 3],
     ["the largest number", Number.MAX_VALUE, 3],
@@ -113,14 +113,14 @@ describe("encodeValue and decodeValue", () => {
       fc.property(
         anything.filter((value) => value !== undefined),
         (value) => {
-          expect(roundTrip(value)).toStrictEqual(value);
+          expect(roundTrip(value)).toStrictEqual(value instanceof Uint8Array ? Buffer.from(value) : value);
         },
       ),
       { numRuns: budget(500) },
     );
   });
 
-  test("decodeValue makes a Uint8Array of a stored Buffer, with bytes of its own", () => {
+  test("decodeValue returns a Buffer with memory of its own, also inside other values", () => {
     const buffer = Buffer.from("abc");
     const encoded = encodeValue(buffer, LIMIT);
     buffer.fill(0);
@@ -128,9 +128,19 @@ describe("encodeValue and decodeValue", () => {
     const value = decodeValue(encoded.format, encoded.bytes);
     encoded.bytes.fill(0);
 
-    expect(value).toStrictEqual(new Uint8Array([97, 98, 99]));
-    expect(Object.getPrototypeOf(value)).toBe(Uint8Array.prototype);
-    expect(roundTrip({ inside: Buffer.from("abc") })).toStrictEqual({ inside: new Uint8Array([97, 98, 99]) });
+    expect(value).toStrictEqual(Buffer.from("abc"));
+    expect((value as Buffer).buffer.byteLength).toBe(3);
+    for (const beside of [1, new Map([[1, Buffer.of(1)]])]) {
+      const nested = { buffer: Buffer.from("abc"), array: Uint8Array.of(1), beside };
+      expect(roundTrip(nested)).toStrictEqual(nested);
+      expect((roundTrip(nested) as typeof nested).buffer.buffer.byteLength).toBe(3);
+    }
+  });
+
+  test("encodeValue stores an instance without fields, getters or methods as an empty object", () => {
+    class Filter {}
+
+    expect(roundTrip([new Filter(), runInNewContext("({})")])).toStrictEqual([{}, {}]);
   });
 
   test("encodeValue copies bytes, so that the caller may change its own at once", () => {
@@ -166,7 +176,9 @@ describe("encodeValue and decodeValue", () => {
   ])("encodeValue keeps %s of another realm", (_, code, expected) => {
     const foreign: unknown = runInNewContext(code);
 
-    expect(roundTrip(foreign)).toStrictEqual(expected);
+    expect(roundTrip(foreign)).toStrictEqual(
+      expected instanceof Uint8Array ? Buffer.from(expected) : expected,
+    );
     expect(roundTrip({ inside: [foreign] })).toStrictEqual({ inside: [expected] });
   });
 
@@ -289,6 +301,18 @@ describe("encodeValue refusing", () => {
     ["a boxed boolean", [Object(false)], "value[0] is a Boolean object"],
     ["URLSearchParams", { q: new URLSearchParams("a=1") }, "value.q is a URLSearchParams, which would come"],
     ["a Blob", new Blob(["a"]), "value is a Blob, which would come back empty"],
+    [
+      "an instance whose state is all private",
+      {
+        price: new (class {
+          #cents = 1;
+          get cents(): number {
+            return this.#cents;
+          }
+        })(),
+      },
+      "value.price is an instance without public fields",
+    ],
     ["an iterator", new Map([[1, 2]]).keys(), "value is a Map Iterator, which would come back empty"],
     ["a property named __proto__", JSON.parse('{"__proto__": 1}'), "a property named __proto__"],
     ["too deep", deep, "nested more than 128 deep"],

@@ -7,7 +7,7 @@ import { loadHashes } from "../../../../src/io/hashes.ts";
 import { sampleKeyStats } from "../../../../src/server/dashboard/key-stats.ts";
 
 function storeOf(slots: readonly (readonly (readonly [key: string, size: number | undefined])[])[]): {
-  readonly store: Pick<Store, "heads" | "count">;
+  readonly store: Pick<Store, "heads" | "count" | "largestHeads">;
   readonly owned: readonly Slot[];
   looked: number;
 } {

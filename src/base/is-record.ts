@@ -1,0 +1,16 @@
+// Tells an object of named values, such as options, from other objects. A Date, a RegExp, a Map or a promise
+// has no properties to list, and would pass for an empty one.
+
+/** Whether the value is a plain object, or an instance with properties of its own that is no collection. */
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== "object" || value === null) return false;
+  if (isPlainObject(value)) return true;
+  const isWrapper = Symbol.iterator in value || Symbol.asyncIterator in value || "then" in value;
+  return !isWrapper && Object.keys(value).length > 0;
+}
+
+/** Whether the object has no class. One from another `vm` context has another `Object.prototype`. */
+function isPlainObject(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
+}
