@@ -1,8 +1,8 @@
 // `createCache`: environment variables decide whether the cache is local to the machine, replicated by a
 // node on each machine or remote, so the same application code runs everywhere. The backends are in hosting/.
 
-import { createHash } from "node:crypto";
-import { inspect } from "node:util";
+import { createHash, randomUUID } from "node:crypto";
+import { inspect, isDeepStrictEqual } from "node:util";
 import { mistypedVariables } from "./base/text/mistyped-variables.ts";
 import { Cache } from "./client/cache.ts";
 import { resolveClientOptions } from "./client/calls/options.ts";
@@ -19,6 +19,7 @@ const RETRY_MS = 50;
 
 interface Registration {
   readonly cache: Promise<Cache>;
+  readonly client: Settings["client"];
   /** Set when `close` is called. Resolves when the node's port and folder are free again. */
   closing?: Promise<void>;
 }
@@ -30,8 +31,9 @@ interface Registration {
  *
  * If the cluster is unreachable, it emits a process warning and returns a cache that keeps trying.
  *
- * @throws {CacheError} ERR_INVALID_OPTION naming the option; ERR_UNAUTHORIZED when the cluster refuses the
- * secret; ERR_PROTOCOL when the seeds are not nodes of this cluster
+ * @throws {CacheError} ERR_INVALID_OPTION naming the option, or for a local cache on a platform with several
+ * instances; ERR_UNAUTHORIZED when the cluster refuses the secret; ERR_PROTOCOL when the seeds are not nodes
+ * of this cluster
  * @example
  * ```ts
  * import { createCache } from "ringhold";
@@ -48,13 +50,14 @@ export async function createCache(options: CreateCacheOptions = {}): Promise<Cac
   const shared = globalThis as { [CACHES]?: Map<string, Registration> };
   shared[CACHES] ??= new Map();
   const caches = shared[CACHES];
-  const key = keyOf(settings);
+  const key = keyOf(settings, caches);
   while (caches.get(key)?.closing !== undefined) await caches.get(key)?.closing;
   const known = caches.get(key);
   if (known !== undefined) return known.cache;
 
   const forget = () => caches.delete(key);
   const registration: Registration = {
+    client: settings.client,
     cache: openCache(settings, (close) => (registration.closing ??= close().finally(forget))),
   };
   caches.set(key, registration);
@@ -62,13 +65,39 @@ export async function createCache(options: CreateCacheOptions = {}): Promise<Cac
   return registration.cache;
 }
 
-/** Hashes the settings to identify a cache. Ignores what a hot reload recreates, such as the logger. */
-function keyOf(settings: Settings): string {
+/** The key of the cache with these settings. Functions with one source can still return different secrets. */
+function keyOf(settings: Settings, caches: ReadonlyMap<string, Registration>): string {
+  const digest = digestOf(settings);
+  for (const [key, { client }] of caches)
+    if (key.startsWith(digest) && isDeepStrictEqual(currentSecret(client), currentSecret(settings.client)))
+      return key;
+  return `${digest} ${randomUUID()}`;
+}
+
+/** Ignores the logger, and takes a function by its source, because a hot reload recreates both. */
+function digestOf(settings: Settings): string {
   const stable = "node" in settings ? { ...settings, node: { ...settings.node, logger: 0 } } : settings;
-  const whole = { depth: 4, maxArrayLength: null, maxStringLength: null, customInspect: false };
+  const options = [
+    ...Object.values(settings.client),
+    ...("node" in settings ? Object.values(settings.node) : []),
+  ];
+  const sources = options
+    .filter((value) => typeof value === "function")
+    .map(String)
+    .sort();
+  const whole = { depth: 5, maxArrayLength: null, maxStringLength: null, customInspect: false };
   return createHash("sha256")
-    .update(inspect(stable, { ...whole, sorted: true }))
+    .update(inspect([stable, sources], { ...whole, sorted: true }))
     .digest("hex");
+}
+
+function currentSecret({ secret }: Settings["client"]): unknown {
+  try {
+    return typeof secret === "function" ? secret() : secret;
+  } catch {
+    // The client reports this when it connects.
+    return undefined;
+  }
 }
 
 async function openCache(

@@ -2,6 +2,7 @@
 // client is an ordinary one with the node as its seed. It connects through a socket, so it fails over like
 // any other client when the node is down.
 
+import { CacheError } from "./base/errors.ts";
 import { Cache } from "./client/cache.ts";
 import type { CacheOptions } from "./client/calls/options.ts";
 import { ClientDriver } from "./client/driver/client-driver.ts";
@@ -59,8 +60,8 @@ export interface EmbeddedNode {
 export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode> {
   // Imported lazily, so that client-only programs do not load the server.
   const { startServer } = await import("./server/node.ts");
+  await checkWorkerHasSeeds(options);
   const server = await startServer(options, undefined, { onBusyLoop: warn });
-  await warnIfWorkersSplit(options);
   const { cluster } = options;
   const hashes = await loadHashes();
   // The client defaults to `unref: true`, because the running node already keeps the process alive.
@@ -73,13 +74,16 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   return node;
 }
 
-/** Warns if a `node:cluster` worker starts a node that joins no other, so workers would share no data. */
-async function warnIfWorkersSplit({ listen, join, bootstrap }: NodeOptions): Promise<void> {
-  if (!listen?.endsWith(":0") || join?.length || bootstrap) return;
+/** Refuses the node of a `node:cluster` worker that joins no other, because workers would share no data. */
+async function checkWorkerHasSeeds(options: NodeOptions): Promise<void> {
   if (!(await import("node:cluster")).default.isWorker) return;
-  warn(
-    "This worker's node has no seeds, so other workers do not share its cache or its locks: " +
+  const { listen, join, bootstrap } = options;
+  if (!String(listen).endsWith(":0") || join?.length || bootstrap) return;
+  throw new CacheError(
+    "ERR_INVALID_OPTION",
+    "This worker's node has no seeds, so other workers would not share its cache or its locks: " +
       "use createCache() or set join, or set bootstrap: true if this is intended",
+    { details: { option: "join" } },
   );
 }
 

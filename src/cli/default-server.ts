@@ -1,6 +1,5 @@
 // Chooses the cache for a command without `--server`: the project's local cluster, or its local cache, or
-// else the default address. Another project's cluster may listen there, so a command says so when it may be
-// a surprise.
+// else the default address. A command that changes something refuses a cluster that may be another project's.
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
@@ -8,8 +7,8 @@ import type { LocalServer } from "../local/find-local-cluster.ts";
 import { UsageError } from "./errors.ts";
 import { printNote } from "./output/output.ts";
 
-/** What a command does with the cache. `clears` refuses to guess when the project's cluster is down. */
-export type CacheUse = "none" | "asks" | "clears";
+/** What a command does with the cache. `clears` never uses the default address, which may be a tunnel. */
+export type CacheUse = "none" | "asks" | "changes" | "clears";
 
 interface Given {
   readonly server: { readonly seeds: readonly string[] };
@@ -17,9 +16,10 @@ interface Given {
   readonly cluster?: string;
   readonly secretFile?: string;
   readonly user?: string;
+  readonly dryRun?: boolean;
 }
 
-/** Sets the command's connection options. @throws {UsageError} if it would clear a cache by a guess */
+/** Sets the command's connection options. @throws {UsageError} if it would change a cache by a guess */
 export async function chooseDefaultServer(command: Command, use: CacheUse): Promise<void> {
   if (command.getOptionValueSource("server") !== "default" || use === "none") return;
   const { findStateDirectory, localServer } = await import("../local/find-local-cluster.ts");
@@ -27,18 +27,36 @@ export async function chooseDefaultServer(command: Command, use: CacheUse): Prom
   const cluster = directory && localServer(directory.path);
   // A local cache belongs to the package, so it is nearer than a cluster above that.
   const isCache = (cluster === undefined || directory?.isAbovePackage) && (await maybeUseLocalCache(command));
-  if (cluster !== undefined) return isCache ? undefined : useCluster(command, cluster);
-  const [address] = command.opts<Given>().server.seeds;
-  if (directory === undefined) {
-    if (use === "clears" && !isCache) printNote(`this project has no local cluster: using ${address}`);
-    return;
+  const { server, dryRun } = command.opts<Given>();
+  const mayGuess = use === "asks" || dryRun === true;
+  if (cluster !== undefined) {
+    if (isCache) return;
+    if (directory?.isAbovePackage && !mayGuess)
+      throw guessRefused(
+        `the local cluster in ${directory.path} is outside this package`,
+        `--server ${cluster.seeds}`,
+      );
+    return useCluster(command, cluster);
   }
-  const down = `the local cluster in ${resolve(directory.path)} is not running`;
-  if (use === "clears" && !isCache)
-    throw new UsageError(
-      `Nothing was cleared: ${down}, and ${address} may be another project's. To clear that one, add --server ${address}`,
-    );
-  printNote(`${down}: using ${isCache ? "this application's local cache" : address}`);
+  const [address = ""] = server.seeds;
+  const down = directory && `the local cluster in ${resolve(directory.path)} is not running`;
+  const doubt = isCache || mayGuess ? undefined : (down ?? (await doubtAbout(address, use)));
+  if (doubt !== undefined)
+    throw guessRefused(`${doubt}, so ${address} may be another project's`, `--server ${address}`);
+  if (down !== undefined) printNote(`${down}: using ${isCache ? "this application's local cache" : address}`);
+}
+
+/** The error of a command that would have to guess its cluster. `flag` names the likely one. */
+export function guessRefused(doubt: string, flag: string): UsageError {
+  return new UsageError(`Nothing was changed: ${doubt}. To use it, add ${flag}`);
+}
+
+/** Why the default address must not be used in a project without a local cluster; `undefined` if it may. */
+async function doubtAbout(address: string, use: CacheUse): Promise<string | undefined> {
+  if (use === "clears") return "this project has no local cluster or local cache";
+  const { scanNodes } = await import("../local/node-scan.ts");
+  const node = scanNodes().find((each) => each.address === address);
+  return node && `the local cluster in ${node.stateDirectory} has the default address`;
 }
 
 function useCluster(command: Command, found: LocalServer): void {
@@ -50,11 +68,15 @@ function useCluster(command: Command, found: LocalServer): void {
 }
 
 async function maybeUseLocalCache(command: Command): Promise<boolean> {
-  const { findLocalCache } = await import("../hosting/find-local-cache.ts");
+  const { findLocalCaches } = await import("../hosting/find-local-cache.ts");
   const { cluster, secretFile, user, timeout } = command.opts<Given>();
   if (secretFile !== undefined || user !== undefined) return false;
-  const found = await findLocalCache(cluster, timeout);
+  const [found, ...others] = await findLocalCaches(cluster, timeout);
   if (found === undefined) return false;
+  if (others.length > 0) {
+    const names = [found, ...others].map(({ environment }) => environment || "development");
+    throw new UsageError(`This application has several local caches: set NODE_ENV to ${names.join(" or ")}`);
+  }
   command.setOptionValueWithSource("server", { seeds: [found.address], isTls: false }, "config");
   command.setOptionValueWithSource("secretFile", found.secretFile, "config");
   return true;

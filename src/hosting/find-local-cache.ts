@@ -1,7 +1,9 @@
-// Finds the local cache of the application in the working directory, for the command line. It does not
+// Finds the local caches of the application in the working directory, for the command line. It does not
 // attach, so a command neither starts the cache nor keeps it alive.
 
+import { unlessMissing } from "../local/node-scan.ts";
 import { applicationOf } from "./channel/application-identity.ts";
+import { mayShare, topicsOf } from "./channel/environments.ts";
 import type { HostChannel } from "./channel/host-channel.ts";
 import { authenticateToHost } from "./channel/host-handshake.ts";
 import { MeetingPoint } from "./channel/meeting-point.ts";
@@ -9,16 +11,28 @@ import { MeetingPoint } from "./channel/meeting-point.ts";
 export interface LocalCache {
   readonly address: string;
   readonly secretFile: string;
+  /** The NODE_ENV that it serves, as in its host's plan. */
+  readonly environment: string | undefined;
 }
 
-/** Resolves to `undefined` if no local cache answers in time. */
-export async function findLocalCache(
-  cluster: string | undefined,
-  timeoutMs: number,
-): Promise<LocalCache | undefined> {
+/** Resolves to the caches that answer in time: those of this process's NODE_ENV, or all if it has none. */
+export async function findLocalCaches(cluster: string | undefined, timeoutMs: number): Promise<LocalCache[]> {
+  // `process.cwd` throws if the working directory has been deleted.
+  const application = unlessMissing(() =>
+    applicationOf({ argv: [], env: process.env, cwd: () => process.cwd() }, cluster),
+  );
+  if (application === undefined) return [];
+  const found = await Promise.all(topicsOf(application).map((topic) => describeCache(topic, timeoutMs)));
+  const caches = found.filter((cache) => cache !== undefined);
+  const own = process.env.NODE_ENV ?? "";
+  return caches.filter(
+    ({ environment }) => own === "" || environment === undefined || mayShare(own, environment),
+  );
+}
+
+async function describeCache(topic: string, timeoutMs: number): Promise<LocalCache | undefined> {
   let channel: HostChannel | undefined;
   try {
-    const topic = applicationOf({ argv: [], env: process.env, cwd: () => process.cwd() }, cluster);
     const point = new MeetingPoint({ topic });
     channel = await point.connect();
     if (channel === undefined) return undefined;
@@ -29,7 +43,8 @@ export async function findLocalCache(
       return undefined;
     channel.send({ kind: "describe" });
     const reply = await channel.receive();
-    return reply?.kind === "greeting" ? { address: reply.address, secretFile: point.secretFile } : undefined;
+    if (reply?.kind !== "greeting") return undefined;
+    return { address: reply.address, secretFile: point.secretFile, environment: reply.environment };
   } catch {
     // Without a usable temp folder there is no shared cache.
     return undefined;

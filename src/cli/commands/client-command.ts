@@ -11,6 +11,11 @@ export function clientCommand(nameAndArguments: string, description: string): Co
   return withConnectionOptions(namedCommand(nameAndArguments, description));
 }
 
+/** Like {@link clientCommand}, for a command that changes something, and must not guess its cluster. */
+export function changingCommand(nameAndArguments: string, description: string): Command {
+  return withConnectionOptions(namedCommand(nameAndArguments, description), () => "changes");
+}
+
 export function withWriteMode(command: Command): Command {
   return command.addOption(option("--write <mode>", "write consistency level", { choices: WRITE_MODES }));
 }

@@ -7,6 +7,7 @@ import { Command } from "commander";
 import { sleep } from "../../io/time/real-timers.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY, stateFlag } from "../../local/state-directory.ts";
+import { guessRefused } from "../default-server.ts";
 import { option } from "../options.ts";
 import { collectLocalView, processesOf } from "../output/fetch-cluster-status.ts";
 import { widthOf } from "../output/fit-width.ts";
@@ -22,6 +23,8 @@ import type { LogsOptions } from "./cluster-logs.ts";
 import { clusterStartCommand } from "./cluster-start.ts";
 
 const PROGRESS_INTERVAL_MS = 500;
+/** The subcommands that change nothing, and so may use a cluster above the package. */
+const READING = ["status", "logs"];
 
 interface StateOptions {
   readonly state: string;
@@ -90,7 +93,10 @@ function withState(nameAndArguments: string, description: string): Command {
 async function findState(command: Command): Promise<void> {
   if (command.getOptionValueSource("state") !== "default" || existsSync(STATE_DIRECTORY)) return;
   const { findStateDirectory } = await import("../../local/find-local-cluster.ts");
-  command.setOptionValueWithSource("state", findStateDirectory()?.path ?? STATE_DIRECTORY, "config");
+  const { path = STATE_DIRECTORY, isAbovePackage = false } = findStateDirectory() ?? {};
+  if (isAbovePackage && !READING.includes(command.name()) && !command.opts<ChangeOptions>().dryRun)
+    throw guessRefused(`the local cluster in ${path} is outside this package`, stateFlag(path).trim());
+  command.setOptionValueWithSource("state", path, "config");
 }
 
 function withDryRun(command: Command): Command {

@@ -8,6 +8,7 @@ import { finiteNumber, integer, lifetime, option, withOptions } from "../options
 import { printJson, printKey, printLine, printMessage, printResult, writeValue } from "../output/output.ts";
 import { namedCommand } from "../parse-command-signature.ts";
 import {
+  changingCommand,
   clientCommand,
   type ReadOptions,
   type WriteOptions,
@@ -22,8 +23,8 @@ export function keyCommands(): Command[] {
   return [
     withReadMode(clientCommand("get <key>", "print a value; exit 1 when the key is absent")).action(get),
     setCommand(),
-    withWriteMode(clientCommand("del <key...>", "delete keys; print how many existed")).action(del),
-    withOptions(withWriteMode(clientCommand("incr <key>", "add to a number; print the new one")), [
+    withWriteMode(changingCommand("del <key...>", "delete keys; print how many existed")).action(del),
+    withOptions(withWriteMode(changingCommand("incr <key>", "add to a number; print the new one")), [
       option("--by <number>", "amount to add", { parse: finiteNumber, fallback: 1 }),
       option("--ttl <duration>", "TTL if this call creates the key; a bare number is milliseconds", {
         parse: lifetime,
@@ -35,7 +36,7 @@ export function keyCommands(): Command[] {
         "print the milliseconds until a key expires, or none; exit 1 when it is absent",
       ),
     ).action(printTtl),
-    withWriteMode(clientCommand("touch <key>", "set a key's TTL; exit 1 when the key is absent"))
+    withWriteMode(changingCommand("touch <key>", "set a key's TTL; exit 1 when the key is absent"))
       .argument("<duration>", "30s, 5m, 2h; a bare number is milliseconds; none removes the TTL", (text) =>
         text === "none" ? Number.POSITIVE_INFINITY : lifetime(text),
       )

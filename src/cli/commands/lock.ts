@@ -10,7 +10,7 @@ import { lifetime, option, timeout, withOptions } from "../options.ts";
 import { printMessage } from "../output/output.ts";
 import type { ProcessGroup } from "../process/process-group.ts";
 import { exitCodeOfSignal, FATAL_SIGNALS, onSignals, untilInterrupted } from "../process/signals.ts";
-import { clientCommand, withoutUndefined } from "./client-command.ts";
+import { changingCommand, withoutUndefined } from "./client-command.ts";
 
 interface LockCommandOptions extends ConnectionOptions {
   readonly wait?: number;
@@ -28,7 +28,7 @@ const KILL_AFTER_SHARE = 0.2;
 
 export function lockCommand(): Command {
   return withOptions(
-    clientCommand("lock <name> <command...>", "run a command while holding a distributed lock"),
+    changingCommand("lock <name> <command...>", "run a command while holding a distributed lock"),
     [
       option("--wait <duration>", "how long to wait for the lock (default no waiting)", { parse: lifetime }),
       option("--lease <duration>", "how long the lock stays held after a crash (default 10s)", {

@@ -16,7 +16,7 @@ import { withRemovalNote } from "../output/removal-note.ts";
 import { renderPlan } from "../output/ring-table.ts";
 import type { RemovalPlan } from "../planning/removal-plan.ts";
 import { checkPresence, simulate } from "../planning/simulate-ring-change.ts";
-import { clientCommand } from "./client-command.ts";
+import { changingCommand } from "./client-command.ts";
 
 /** How long to wait for failure detection to decide whether an unreachable node is dead or alive. */
 const DETECTION_MS_MAX = 30_000;
@@ -31,7 +31,7 @@ interface RemoveOptions extends ConnectionOptions {
 
 export function memberRemoveCommand(): Command {
   const description = "make a live node transfer its slots and exit, or evict a dead one";
-  return withOptions(clientCommand("remove <name>", description), [
+  return withOptions(changingCommand("remove <name>", description), [
     option("--dry-run", "only report what would move and what could be lost"),
     // `--force` can empty the cache, so it has no environment variable that could be left set by accident.
     new Option("--force", "if the majority is lost, drop ALL missing members; this can empty the cache"),

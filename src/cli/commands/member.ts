@@ -32,7 +32,7 @@ export function memberCommand(): Command {
   ]);
   return new Command("member")
     .description("change or remove a member of a running cluster")
-    .addCommand(withConnectionOptions(set).action(setPlace))
+    .addCommand(withConnectionOptions(set, () => "changes").action(setPlace))
     .addCommand(memberRemoveCommand());
 }
 

@@ -10,7 +10,7 @@ import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import { integer, lifetime, option, withOptions } from "../options.ts";
 import { printJson, printLine, printMessage } from "../output/output.ts";
 import { parseJson, parseNumber } from "../parse-value.ts";
-import { clientCommand, type WriteOptions, withoutUndefined, withWriteMode } from "./client-command.ts";
+import { changingCommand, type WriteOptions, withoutUndefined, withWriteMode } from "./client-command.ts";
 
 interface SetOptions extends WriteOptions {
   readonly ttl?: number;
@@ -23,7 +23,7 @@ interface SetOptions extends WriteOptions {
 
 export function setCommand(): Command {
   return withOptions(
-    withWriteMode(clientCommand("set <key> <value>", "store a value; use - to read it from stdin")),
+    withWriteMode(changingCommand("set <key> <value>", "store a value; use - to read it from stdin")),
     [
       option("--ttl <duration>", "TTL: 30s, 5m, 2h; a bare number is milliseconds", {
         parse: lifetime,

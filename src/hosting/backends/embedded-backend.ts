@@ -19,9 +19,10 @@ import {
   ownClientOptions,
   START_MS_MAX,
 } from "../backend.ts";
-import { applicationOf, isTestRun } from "../channel/application-identity.ts";
+import { applicationOf } from "../channel/application-identity.ts";
 import { absolutePath } from "../channel/canonical-path.ts";
 import { credentialsOf } from "../channel/host-keys.ts";
+import { isTestRun } from "../channel/run-kind.ts";
 import { ApplicationLog } from "../user/application-log.ts";
 import { warnOfFallback } from "../user/background-process.ts";
 import { HostAttachment } from "../user/host-attachment.ts";

@@ -6,19 +6,26 @@ import { type CacheOptions, resolveClientOptions } from "../../client/calls/opti
 import { dialLink } from "../../io/links/link-dial.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "../backend.ts";
-import { applicationOf, isTestRun } from "../channel/application-identity.ts";
+import { applicationOf } from "../channel/application-identity.ts";
 import { absolutePath } from "../channel/canonical-path.ts";
+import { ENVIRONMENTS_MAX } from "../channel/environments.ts";
 import { newSecret } from "../channel/host-keys.ts";
+import { isTestRun } from "../channel/run-kind.ts";
 import { ApplicationLog } from "../user/application-log.ts";
 import { stopWhenIdle } from "../user/exit-hooks.ts";
 import { HostAttachment } from "../user/host-attachment.ts";
 import { warn } from "../warn.ts";
-import { warnOnPlatform } from "./platform-warning.ts";
+import { checkPlatform } from "./platform-check.ts";
 
 /** A placeholder seed address, used until the local cache reports its real one. It is never dialled. */
 const NO_ADDRESS = "local-cache";
 
-/** Connects to the local cache. @throws {CacheError} ERR_INVALID_OPTION if an option is invalid */
+/**
+ * Connects to the local cache.
+ *
+ * @throws {CacheError} ERR_INVALID_OPTION if an option is invalid, or the application's other instances or
+ * processes could not share the cache
+ */
 export async function openLocalBackend({
   client,
   node: options,
@@ -26,22 +33,34 @@ export async function openLocalBackend({
   isInProcess,
 }: BackendPlan): Promise<Backend> {
   const node = applicableOptions(options);
-  if (!isTestRun(process)) warnOnPlatform(process.env);
+  checkPlatform(process);
   try {
     const application = applicationOf(process, client.cluster);
-    const plan = { application, topic: application, node, isTest: isTestRun(process) };
+    const isTest = isTestRun(process);
+    const environment = isTest ? undefined : (process.env.NODE_ENV ?? "");
+    const plan = { application, topic: application, node, isTest, environment };
     const host = new HostAttachment(plan, { log: new ApplicationLog(options), isInProcess });
     const problem = waits ? await host.waitUntil("ready", START_MS_MAX) : undefined;
     // The attachment keeps trying to reach a host that is only unreachable.
     if (problem === undefined || (problem instanceof CacheError && problem.code === "ERR_UNREACHABLE"))
       return sharedBackend(host, client);
     await host.leave();
+    if (problem === "taken")
+      throw refusal(
+        `The application runs in ${ENVIRONMENTS_MAX} other environments: give this NODE_ENV its own RINGHOLD_CLUSTER`,
+      );
     throw problem instanceof Error ? problem : new Error("another program has its socket");
   } catch (error) {
     if (error instanceof CacheError) throw error;
-    warn(`Other processes cannot share this cache or its locks (${(error as Error).message}): ${ADVICE}`);
+    const text = `Other processes cannot share this cache or its locks (${(error as Error).message}): ${ADVICE}`;
+    if (!isInProcess) throw refusal(`${text}, or RINGHOLD_IN_PROCESS=1 for a cache in each process`);
+    warn(text);
     return openPrivateBackend(client, node);
   }
+}
+
+function refusal(message: string): CacheError {
+  return new CacheError("ERR_INVALID_OPTION", message, { details: { option: "cluster" } });
 }
 
 function sharedBackend(host: HostAttachment, client: CacheOptions): Backend {

@@ -3,11 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, sep } from "node:path";
 import { canonicalPath } from "./canonical-path.ts";
-
-/** The facts about a process that identify its application. */
-export type ProcessFacts = Pick<NodeJS.Process, "argv" | "env" | "cwd"> & {
-  readonly execArgv?: readonly string[];
-};
+import { isTestRun, type ProcessFacts } from "./run-kind.ts";
 
 /**
  * Returns the same text in all processes of one application: the cluster name if there is one, or else the
@@ -16,11 +12,6 @@ export type ProcessFacts = Pick<NodeJS.Process, "argv" | "env" | "cwd"> & {
 export function applicationOf(facts: ProcessFacts, cluster: string | undefined): string {
   const name = cluster ?? applicationFolder(facts);
   return isTestRun(facts) ? `${name} (test)` : name;
-}
-
-/** Whether a test runner started the process. Jest and Vitest set NODE_ENV, and `node --test` does not. */
-export function isTestRun({ env, execArgv = [] }: ProcessFacts): boolean {
-  return env.NODE_ENV === "test" || env.NODE_TEST_CONTEXT !== undefined || execArgv.includes("--test");
 }
 
 /**

@@ -5,10 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
 import { DEFAULT_PORT } from "../../../src/base/connection/address.ts";
-import { findLocalCache } from "../../../src/hosting/find-local-cache.ts";
+import { findLocalCaches } from "../../../src/hosting/find-local-cache.ts";
 import { startNode } from "../../../src/index.ts";
 import { identifyProcess } from "../../../src/io/os/os-process.ts";
 import { findStateDirectory } from "../../../src/local/find-local-cluster.ts";
+import { scanNodes } from "../../../src/local/node-scan.ts";
 import { StateDirectory } from "../../../src/local/state-directory.ts";
 import { ringhold } from "../../support/run-command.ts";
 
@@ -17,6 +18,7 @@ vi.mock("../../../src/base/connection/address.ts", async (original) => {
   return { ...(await original()), DEFAULT_PORT: (await findFreePorts(1))[0] };
 });
 vi.mock("../../../src/hosting/find-local-cache.ts");
+vi.mock("../../../src/local/node-scan.ts", { spy: true });
 
 const DEFAULT = `127.0.0.1:${DEFAULT_PORT}`;
 const shop = await startNode({ listen: DEFAULT });
@@ -28,7 +30,8 @@ beforeEach(async () => {
   root = realpathSync(mkdtempSync(join(tmpdir(), "ringhold my blog-")));
   mkdirSync(join(root, ".git"));
   state = new StateDirectory(join(root, ".ringhold"));
-  vi.mocked(findLocalCache).mockResolvedValue(undefined);
+  vi.mocked(findLocalCaches).mockResolvedValue([]);
+  vi.mocked(scanNodes).mockReturnValue([]);
   await Promise.all([shop.cache().set("owner", "shop"), blog.cache().set("owner", "blog")]);
 });
 afterEach(() => rmSync(root, { recursive: true }));
@@ -56,14 +59,14 @@ test.each([
   ["was stopped", () => state.clear()],
   ["was killed", () => remember({ pid: process.pid, startTime: "another" })],
   ["has a damaged state", () => writeFileSync(join(state.path, "cluster.json"), "{")],
-])("clear refuses, and get says whom it asks, when the project's cluster %s", async (_, end) => {
+])("clear and del refuse, and get says whom it asks, when the project's cluster %s", async (_, end) => {
   remember();
   end();
 
-  for (const line of ["clear --yes", "clear --prefix o"])
+  for (const line of ["clear --yes", "clear --prefix o", "del owner"])
     expect(await within("src", line)).toMatchObject({
       ...{ code: 2, stdout: "" },
-      stderr: expect.stringMatching(`^error: Nothing was cleared.* --server ${DEFAULT}\n$`),
+      stderr: expect.stringMatching(`^error: Nothing was changed.* --server ${DEFAULT}\n$`),
     });
   expect(await within("src", "get owner")).toMatchObject({
     stdout: "shop\n",
@@ -73,14 +76,50 @@ test.each([
   expect(await within("src", `clear --yes --server ${DEFAULT}`)).toMatchObject({ code: 0, stderr: "" });
 });
 
-test("a repository within the project uses the default address, which only clear mentions", async () => {
+test("a repository within the project uses the default address, except for clear", async () => {
   remember();
   mkdirSync(join(root, "other", ".git"), { recursive: true });
 
   expect(await within("other/src", "get owner")).toMatchObject({ stdout: "shop\n", stderr: "" });
   expect(await within("other/src", "clear --yes")).toMatchObject({
-    ...{ code: 0, stdout: "OK\n" },
-    stderr: expect.stringContaining(DEFAULT),
+    code: 2,
+    stderr: expect.stringContaining(`--server ${DEFAULT}`),
+  });
+  expect(await within("other/src", "del owner")).toMatchObject({ code: 0, stdout: "1\n" });
+});
+
+test("set refuses the default address when another project's local cluster has it", async () => {
+  vi.mocked(scanNodes).mockReturnValue([{ address: DEFAULT, stateDirectory: "/shop/.ringhold" } as never]);
+
+  expect(await within("src", "set owner me")).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("/shop/.ringhold"),
+  });
+});
+
+test.each([
+  ...[
+    "clear --yes",
+    "del owner",
+    "set owner me",
+    "incr n",
+    "touch owner 1",
+    "lock job true",
+    "snapshot import -",
+  ],
+  ...["member remove node-1", "member set node-1 --weight 2"],
+  ...["stop", "add", "kill node-1", "pause node-1", "restart node-1", "remove node-1"].map(
+    (verb) => `cluster ${verb}`,
+  ),
+])("%s refuses a cluster above the package, and names it", async (line) => {
+  // Commands that signal a node must find no process, even if they do not refuse.
+  remember(line.startsWith("cluster") ? { pid: process.pid, startTime: "another" } : undefined);
+  mkdirSync(join(root, "api"));
+  writeFileSync(join(root, "api", "package.json"), "{}");
+
+  expect(await within("api", line)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(`${state.path} is outside this package`),
   });
 });
 
@@ -90,7 +129,7 @@ test("a package's local cache is preferred to a cluster above the package, but n
   for (const folder of ["", "api"]) writeFileSync(join(root, folder, "package.json"), "{}");
   expect((await within("api", "get owner")).stdout).toBe("blog\n");
 
-  vi.mocked(findLocalCache).mockResolvedValue({ address: DEFAULT } as never);
+  vi.mocked(findLocalCaches).mockResolvedValue([{ address: DEFAULT } as never]);
 
   expect((await within("api", "get owner")).stdout).toBe("shop\n");
   expect((await within("src", "get owner")).stdout).toBe("blog\n");

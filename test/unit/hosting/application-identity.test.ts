@@ -52,6 +52,22 @@ describe("applicationOf", () => {
     expect(nameOf("node_modules/tool/cli.js")).not.toBe(nameOf("node_modules/other/cli.js"));
   });
 
+  test.each([
+    [true, "/app/node_modules/mocha/bin/mocha.js", { NODE_ENV: "development" }],
+    [true, "/app/node_modules/.pnpm/playwright@1.50.0/node_modules/playwright/lib/common/process.js", {}],
+    [true, "C:\\app\\node_modules\\jasmine\\bin\\jasmine.js", {}],
+    [true, "/usr/local/bin/mocha", {}],
+    [true, "/app/check.js", { npm_lifecycle_event: "test:unit" }],
+    [true, "/app/server.js", { TEST_WORKER_INDEX: "0" }],
+    [false, "/app/server.js", { npm_lifecycle_event: "testnet" }],
+    [false, "/app/node_modules/tapestry/cli.js", {}],
+    [false, "/home/mocha/server.js", {}],
+  ])("counts a process as a test (%s) with the script %s and %j", (isTest, script, env) => {
+    const name = applicationOf({ argv: ["node", script], env, cwd: () => root }, "shop");
+
+    expect(name).toBe(isTest ? "shop (test)" : "shop");
+  });
+
   test("prefers the cluster name, and keeps tests apart", () => {
     const facts = { argv: ["node"], cwd: () => root };
 

@@ -7,13 +7,12 @@ import type { HostMessage } from "../../../src/hosting/channel/host-messages.ts"
 import { HostUsers } from "../../../src/hosting/host/host-users.ts";
 
 /** Adds a user, and returns the list of messages that it gets, except heartbeats and counts. */
-function addUser(users: HostUsers, environment?: string): HostMessage[] {
+function addUser(users: HostUsers): HostMessage[] {
   const sent: HostMessage[] = [];
   const send = (message: HostMessage) => ["users", "heartbeat"].includes(message.kind) || sent.push(message);
   const channel = { socket: { writableLength: 0 }, send } as unknown as HostChannel;
   users.add({
     channel,
-    environment,
     pid: 1,
     configuration: {},
     logLevel: undefined,
@@ -35,16 +34,6 @@ test("A node's warning reaches one user once, even if none was attached at first
     [{ kind: "warning", text: expect.stringMatching(/snapshot failed.*disk full/) }],
     [],
   ]);
-});
-
-test("HostUsers.add warns a user whose NODE_ENV differs from an earlier one", () => {
-  const users = new HostUsers(true);
-
-  const sent = [undefined, "production", "production", undefined, "staging"].map((each) =>
-    addUser(users, each),
-  );
-
-  expect(sent.map(({ length }) => length)).toEqual([0, 0, 0, 0, 1]);
 });
 
 test("HostUsers.lookUp asks the application each time, and passes on its failure", async () => {

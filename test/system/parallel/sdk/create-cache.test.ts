@@ -82,6 +82,20 @@ describe("The local cache", () => {
     expect(await app.run('cache.close(), createCache(options).then((c) => c.set("key", 1))')).toBe(true);
   });
 
+  test("is another object when an option is a function with another source, or another secret", async (context) => {
+    const app = await new Application(context).repl();
+    const isSame = (one: string, other: string) =>
+      app.run(
+        `Promise.all([${one}, ${other}].map((each) => createCache({ ...options, ...each }))).then(([a, b]) => a === b)`,
+      );
+    const withSecret = (text: string) => `((text) => ({ secret: () => text }))("${text.repeat(16)}")`;
+
+    expect(await isSame("{ node: { onEvent: () => 1 } }", "{ node: { onEvent: () => 2 } }")).toBe(false);
+    await app.run("process.env.RINGHOLD_URL = cache.topology().members[0].address, options.lazy = true");
+    expect(await isSame(withSecret("a"), withSecret("b"))).toBe(false);
+    expect(await isSame(withSecret("a"), withSecret("a"))).toBe(true);
+  });
+
   test("comes back as one cache when its process is killed", async (context) => {
     const app = new Application(context);
     const [first, second] = await Promise.all([app.repl(), app.repl()]);
@@ -120,12 +134,13 @@ describe("The local cache", () => {
     expect(await second.run('cache.increment("key")')).toBe(1);
   });
 
-  test("is private, with a warning, when other users could open its folder", async (context) => {
+  test("is refused, unless it may be private, when other users could open its folder", async (context) => {
     const app = new Application(context);
     mkdirSync(join(app.temp, OWN_FOLDER));
     chmodSync(join(app.temp, OWN_FOLDER), 0o777);
 
-    const alone = await app.repl();
+    await expect(app.repl()).rejects.toThrow("CacheError: Other processes cannot share this cache");
+    const alone = await app.repl({ RINGHOLD_IN_PROCESS: "1" });
 
     expect(await alone.run('cache.increment("n")')).toBe(1);
     expect(alone.output).toContain("RingholdWarning: Other processes cannot share this cache");
@@ -201,7 +216,7 @@ test("A client does not load the server", async (context) => {
   ).rejects.toThrow("server was loaded");
 });
 
-test("startNode in cluster workers fails on a shared port, and warns of a separate cache on port 0", async (context) => {
+test("startNode in cluster workers fails on a shared port, and on port 0 without seeds", async (context) => {
   const app = new Application(context);
   const [port, redisPort] = await findFreePorts(2);
   const program = `import cluster from "node:cluster";
@@ -210,7 +225,7 @@ test("startNode in cluster workers fails on a shared port, and warns of a separa
     else {
       const start = (options) => startNode(options).then((node) => node.url, (error) => error.message);
       console.log("fixed", await start({ listen: "127.0.0.1:${port}" }));
-      console.log("redis", await start({ listen: "127.0.0.1:0", redis: "127.0.0.1:${redisPort}" }));
+      console.log("redis", await start({ listen: "127.0.0.1:0", bootstrap: true, redis: "127.0.0.1:${redisPort}" }));
       console.log("free", await start({ listen: "127.0.0.1:0" }));
     }`;
 
@@ -221,12 +236,12 @@ test("startNode in cluster workers fails on a shared port, and warns of a separa
       .split("\n")
       .filter((line) => line.startsWith(kind))
       .sort();
-  await vi.waitFor(() => expect(new Set(lines("free")).size).toBe(2));
+  await vi.waitFor(() =>
+    expect(lines("free")).toEqual(Array(2).fill(expect.stringContaining("has no seeds"))),
+  );
   for (const kind of ["fixed", "redis"])
     expect(lines(kind)).toEqual([
       expect.stringContaining("use createCache()"),
       expect.stringContaining("ringhold://"),
     ]);
-  // Four nodes asked for port 0, and three of them started. Each of those prints the warning.
-  await vi.waitFor(() => expect(primary.output.match(/RingholdWarning: This worker/g)).toHaveLength(3));
 });
