@@ -25,6 +25,7 @@ import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { parseJson } from "../parse-value.ts";
 import { collectionContent, collectionIn } from "./collection-json.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
+import { withExportFields } from "./redis-dump-fields.ts";
 
 /**
  * If JSON or `v8.serialize` makes a value larger than this, the export uses msgpack instead. That keeps the
@@ -113,7 +114,7 @@ export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry 
     );
   const raw = parseJson(line, "the line");
   if (typeof raw !== "object" || raw === null) throw new Error("the line is not a JSON object");
-  const fields = raw as Fields;
+  const fields = withExportFields(raw as Fields);
   return "redisKey" in fields && !("key" in fields)
     ? redisEntryIn(fields, options)
     : entryIn(fields, options);
