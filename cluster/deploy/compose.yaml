@@ -4,6 +4,9 @@
 #
 # Containers on the same network connect to ringhold://cache1,cache2,cache3. Programs on the host connect to
 # ringhold://127.0.0.1:7400,127.0.0.1:7401,127.0.0.1:7402, and Redis clients to port 6379, 6380 or 6381.
+# Redis clients and Prometheus send their passwords in clear text, so give them these instead of the secret:
+#   docker compose -f cluster/deploy/compose.yaml exec cache1 ringhold secret password redis
+#   docker compose -f cluster/deploy/compose.yaml exec cache1 ringhold secret password monitor
 name: ringhold
 
 x-node: &node

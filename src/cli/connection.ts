@@ -114,8 +114,7 @@ export async function withCache(
 
 /** Returns the options for HTTP requests to nodes. */
 export function httpOptions(options: ConnectionOptions): NodeHttpOptions {
-  const { user, secret, tls } = credentialsOf(options);
-  return { timeoutMs: options.timeout, user, secret: secret?.[0], tls };
+  return { timeoutMs: options.timeout, ...credentialsOf(options) };
 }
 
 /** Returns the options for admin commands to nodes. */
@@ -143,7 +142,7 @@ function readLogin({ server, user, secretFile }: ConnectionOptions): Login {
 
 /**
  * Returns the secrets in `file`, or in RINGHOLD_SECRET if no file is given. Each line holds one secret, and
- * the client authenticates with the first.
+ * the first is the active one.
  *
  * @throws {UsageError} when the file cannot be read or is empty
  */

@@ -1,17 +1,18 @@
 // HTTP requests to a node's readiness, safety and status endpoints. Test clusters make them in processes
 // where `fetch` and `node:http` may be mocked.
 
-import { validateHeaderValue } from "node:http";
 import type { NodeStatus } from "../core/status.ts";
 import { CONNECTION_LIMITS } from "../io/flow-control/connection-limits.ts";
-import { type ResponseHead, sendGet } from "../io/network/raw-http.ts";
+import { type RawRequest, type ResponseHead, sendGet } from "../io/network/raw-http.ts";
+import { secretList } from "../io/security/auth-proofs.ts";
+import { answerChallenge, CHALLENGE_HEADER } from "../io/security/http-proof.ts";
 import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
 
 export interface NodeHttpOptions {
-  /** Timeout for the whole request, including the response body. @default 1000 */
+  /** Timeout for each of up to two requests, including the response body. @default 1000 */
   readonly timeoutMs?: number;
-  /** The cluster's or the user's secret, for endpoints that require authentication. */
-  readonly secret?: string | undefined;
+  /** The cluster's or the user's secret, or several of which the node must know one. */
+  readonly secret?: string | readonly string[] | undefined;
   /** The user that the secret belongs to. Omit it when `secret` is the cluster's secret. */
   readonly user?: string | undefined;
   /** PEM certificates and key for a cluster that uses TLS. `{}` trusts Node's default authorities. */
@@ -27,18 +28,49 @@ export interface NodeAnswer {
 /** A request fails if its response body is larger than this. Real responses from nodes are much smaller. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Sends `GET path` to the node at `address` (`host:port`). @throws {Error} on timeout or connection error */
+/** A node of 0.10.0 has asked for the secret itself, on a connection without TLS. */
+export class PlaintextLoginError extends Error {
+  override readonly name = "PlaintextLoginError";
+  readonly address: string;
+
+  constructor(address: string) {
+    super(
+      `${address}: runs 0.10.0, whose status needs the secret in clear text: upgrade it, or name an upgraded node`,
+    );
+    this.address = address;
+  }
+}
+
+/**
+ * Sends `GET path` to the node at `address` (`host:port`), and again with a proof if the node asks for one.
+ *
+ * @throws {Error} on timeout or connection error, or a {@link PlaintextLoginError}
+ */
 export async function httpGet(
   address: string,
   path: string,
   options: NodeHttpOptions = {},
 ): Promise<NodeAnswer> {
-  const { secret, user, tls, timeoutMs = 1000 } = options;
-  const login = secret === undefined ? {} : { authorization: authorization(secret, user) };
-  validateHeaderValue("authorization", login.authorization ?? "");
+  const { user, tls, timeoutMs = 1000 } = options;
+  const secrets = secretList(options.secret);
+  const request = { address, path, tls, timeoutMs };
+  const { challenge, ...answer } = await exchange(request);
+  if (answer.status !== 401 || secrets[0] === undefined) return answer;
+  const proof = answerChallenge(challenge, path, { user, secrets });
+  if (proof === undefined && tls === undefined) throw new PlaintextLoginError(address);
+  const authorization = proof ?? `Basic ${Buffer.from(`${user ?? ""}:${secrets[0]}`).toString("base64")}`;
+  const { status, body } = await exchange(request, { authorization });
+  return { status, body };
+}
+
+function exchange(
+  { timeoutMs, ...request }: Pick<RawRequest, "address" | "path" | "tls"> & { readonly timeoutMs: number },
+  login: RawRequest["headers"] = {},
+): Promise<NodeAnswer & { readonly challenge: string }> {
+  const { address } = request;
   return new Promise((resolve, reject) => {
     const fail = (problem: string): void => void socket.destroy(new Error(problem));
-    const socket = sendGet({ address, path, tls, headers: { connection: "close", ...login } }, (head) => {
+    const socket = sendGet({ ...request, headers: { connection: "close", ...login } }, (head) => {
       const chunks = [head.rest];
       socket.on("data", (chunk: Buffer) => {
         chunks.push(chunk);
@@ -47,7 +79,12 @@ export async function httpGet(
       socket.on("end", () => {
         const body = bodyOf(head, Buffer.concat(chunks));
         if (body === undefined) fail("the response was cut short");
-        else resolve({ status: head.status, body: body.toString("utf8") });
+        else
+          resolve({
+            status: head.status,
+            body: body.toString("utf8"),
+            challenge: head.headers.get(CHALLENGE_HEADER) ?? "",
+          });
       });
     });
     const timer = setTimeout(() => fail(`no answer within ${timeoutMs} ms`), timeoutMs);
@@ -85,10 +122,4 @@ function bodyOf({ headers }: ResponseHead, bytes: Buffer): Buffer | undefined {
     chunks.push(bytes.subarray(start, start + size));
     offset = start + size + 2;
   }
-}
-
-function authorization(secret: string, user: string | undefined): string {
-  // Header values are sent as Latin-1. Convert the secret so that its UTF-8 bytes are what is sent.
-  if (user === undefined) return `Bearer ${Buffer.from(secret, "utf8").toString("latin1")}`;
-  return `Basic ${Buffer.from(`${user}:${secret}`, "utf8").toString("base64")}`;
 }

@@ -247,7 +247,8 @@ class NodeServer implements RunningServer {
     });
     servePages(http, this.#pages(), {
       isSecured: setup.credentials.isSecured,
-      accessOf: (name, secret) => setup.credentials.accessOf(name, secret),
+      accessOf: (name, secret) => setup.credentials.accessOf(name, secret, "http"),
+      accessProved: (proof) => setup.credentials.accessProved(proof),
       maybeRefuseLogin: (remoteAddress) => this.#shell.gate.maybeRefuse(remoteAddress, false),
       onWrongSecret: (remoteAddress) => this.#shell.gate.recordAuthFailure(remoteAddress),
       onAuthenticated: (remoteAddress) => this.#shell.gate.markAuthenticated(remoteAddress),

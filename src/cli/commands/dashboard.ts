@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Command } from "commander";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
 import { fetchFirstStatus } from "../output/fetch-cluster-status.ts";
@@ -29,11 +30,12 @@ async function open(options: DashboardOptions): Promise<void> {
   const { address } = await fetchFirstStatus(options.server.seeds, http);
   const url = `${http.tls === undefined ? "http" : "https"}://${address}/`;
   printResult(options, { url }, url);
-  if (options.secretFile !== undefined && !options.json)
-    printMessage(`the secret is in ${options.secretFile}`);
+  if (http.secret !== undefined && !options.json) {
+    const flag = options.secretFile === undefined ? "" : ` --secret-file ${shellWord(options.secretFile)}`;
+    const login = `\`default\` with the password that \`ringhold secret password dashboard${flag}\` prints`;
+    printMessage(`log in as ${options.user ?? login}`);
+  }
   if (options.json || options.print) return;
-  if (http.secret !== undefined)
-    printMessage("log in as a user with the admin permission, or as `default` with the cluster's secret");
   if (!(await opens(url))) printMessage("no browser could be opened here: open the address yourself");
 }
 

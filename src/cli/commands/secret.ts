@@ -1,11 +1,18 @@
 // `ringhold secret`: creates a secret file, and rotates the secret in three steps (install, use, remove).
 // Apply each step to every node's file before starting the next step. Nodes reload the file within two
-// seconds. The command prints only fingerprints of secrets, the same as in `ringhold status --json`.
+// seconds. The command prints only fingerprints of secrets, the same as in `ringhold status --json`, and the
+// passwords that are derived from the active secret.
 
 import { existsSync } from "node:fs";
-import { Command } from "commander";
+import { Argument, Command } from "commander";
 import { readText } from "../../io/os/text-file.ts";
+import {
+  derivePassword,
+  PASSWORD_PURPOSES,
+  type PasswordPurpose,
+} from "../../io/security/derived-passwords.ts";
 import { readSecretFile, secretLines } from "../../server/security/secret.ts";
+import { readSecrets } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { option } from "../options.ts";
 import { printResult } from "../output/output.ts";
@@ -32,7 +39,27 @@ export function secretCommand(): Command {
         }),
     );
   }
-  return command;
+  return command.addCommand(
+    new Command("password")
+      .description(
+        "print a password for Redis clients, Prometheus or a browser, which cannot join the cluster",
+      )
+      .addArgument(new Argument("<purpose>").choices(PASSWORD_PURPOSES))
+      .addOption(option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"))
+      .addOption(option("--json", "print JSON"))
+      .action(printPassword),
+  );
+}
+
+function printPassword(
+  purpose: PasswordPurpose,
+  options: { readonly secretFile?: string; readonly json?: boolean },
+): void {
+  const [secret] = readSecrets(options.secretFile) ?? [];
+  if (secret === undefined)
+    throw new UsageError("give the cluster's secret in --secret-file or RINGHOLD_SECRET");
+  const password = derivePassword(secret, purpose);
+  printResult(options, { password }, password);
 }
 
 function create(file: string): void {

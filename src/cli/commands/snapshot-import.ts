@@ -12,7 +12,7 @@ import { type ClusterView, collectView } from "../output/fetch-cluster-status.ts
 import { printJson, printLine, printMessage, printNote } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { withCleanUp } from "../process/signals.ts";
-import { clientCommand } from "./client-command.ts";
+import { changingCommand } from "./client-command.ts";
 
 /** An import prints at most this many invalid lines and this many warnings. It counts all invalid lines. */
 const REMARKS_MAX = 20;
@@ -22,7 +22,7 @@ const STATUS_MS_MAX = 1_000;
 type ImportOptions = ConnectionOptions & ImportPlan;
 
 export function importCommand(): Command {
-  return withOptions(clientCommand("import <file>", "store entries from lines of JSON; - is stdin"), [
+  return withOptions(changingCommand("import <file>", "store entries from lines of JSON; - is stdin"), [
     option("--skip <count>", "skip this many lines, to resume an interrupted import", {
       parse: integer(0, Number.MAX_SAFE_INTEGER),
       fallback: 0,
@@ -41,10 +41,10 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
       withCleanUp(
         async () => {
           const target = { cache, redis: new RedisEntries(driver) };
-          const before = await viewIfOpen(options);
+          const before = await maybeView(options);
           for await (const outcome of importEntries(target, source.chunks(), options))
             report.add(outcome, source.share);
-          report.evicted = evictedBetween(before, before && (await viewIfOpen(options)));
+          report.evicted = evictedBetween(before, before && (await maybeView(options)));
         },
         () => report.stopped(),
       ),
@@ -53,16 +53,15 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
   report.finish(options.json === true);
 }
 
-/** `undefined` if the status cannot be read without a secret. Unlike a link, HTTP would send that itself. */
-async function viewIfOpen(options: ConnectionOptions): Promise<ClusterView | undefined> {
+/** `undefined` if the status cannot be read, as by a user without the `admin` permission. */
+async function maybeView(options: ConnectionOptions): Promise<ClusterView | undefined> {
   const http = { ...httpOptions(options), timeoutMs: STATUS_MS_MAX };
-  if (http.secret !== undefined) return undefined;
-  return collectView(options.server.seeds, http).catch(() => undefined);
+  return collectView(options.server.seeds, http, STATUS_MS_MAX).catch(() => undefined);
 }
 
 /** Each replica counts an eviction, so this is the nodes' sum divided by the number of copies. */
-function evictedBetween(before: ClusterView | undefined, after: ClusterView | undefined): number {
-  if (before === undefined || after === undefined) return 0;
+function evictedBetween(before: ClusterView | undefined, after: ClusterView | undefined): number | undefined {
+  if (before === undefined || after === undefined) return undefined;
   let copies = 0;
   for (const [id, { store }] of after.answers)
     copies += Math.max(0, store.evictionsTotal - (before.answers.get(id)?.store ?? store).evictionsTotal);
@@ -77,8 +76,8 @@ class ImportReport {
   readonly #skip: number;
   /** Number of the last processed line. All earlier lines have been processed too. */
   #done = 0;
-  /** The entries that the cluster evicted during the import, whoever had written them. */
-  evicted = 0;
+  /** The entries evicted during the import, whoever had written them; `undefined` if unknown. */
+  evicted: number | undefined;
 
   constructor(skip: number) {
     this.#skip = skip;
@@ -113,7 +112,9 @@ class ImportReport {
       printNote(
         `${countOf(lock, "lock")} of the exporting cluster ${lock === 1 ? "was" : "were"} not stored`,
       );
-    const { evicted } = this;
+    const { evicted = 0 } = this;
+    if (this.evicted === undefined && stored > 0)
+      printNote("evictions were not counted, because the nodes' status could not be read");
     if (evicted > 0)
       printNote(
         `the cache is full, and evicted ${countOf(evicted, "entry")} during the import: raise --memory to keep all`,

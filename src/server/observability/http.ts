@@ -1,7 +1,7 @@
 // A node's HTTP endpoints: health probes, status, metrics and the dashboard. Hardened for untrusted networks:
 // short timeouts, small headers, a connection limit and no request bodies. If the cluster has a secret,
-// endpoints that reveal cluster state require either that secret (`Authorization: Bearer`) or a user with the
-// `admin` permission (`Authorization: Basic`).
+// endpoints that reveal cluster state require a login: a derived password or that secret (`Bearer` or
+// `Basic`), a user with the `admin` permission (`Basic`), or a proof of either secret (`http-proof.ts`).
 
 import {
   createServer,
@@ -16,6 +16,8 @@ import { isLoopbackHost, parseAddress } from "../../base/connection/address.ts";
 import { CONNECTION_LIMITS, type ConnectionLimit } from "../../io/flow-control/connection-limits.ts";
 import { type Access, OPEN_ACCESS } from "../../io/links/link.ts";
 import { hasTooManyHeaders, targetOf } from "../../io/network/http-request.ts";
+import { CHALLENGE_HEADER, challengeAt, type HttpProof, proofIn } from "../../io/security/http-proof.ts";
+import { wallMs } from "../../io/time/clock.ts";
 import { listenThroughTcpServer } from "../links/bun-listener.ts";
 import { type NodeTls, tlsServerOptions } from "../security/tls.ts";
 import { DEFAULT_USER } from "../security/users.ts";
@@ -113,6 +115,8 @@ export interface HttpGuard {
   readonly isSecured: boolean;
   /** Authenticates a name and secret; `undefined` when they are wrong. */
   accessOf(name: string, secret: Uint8Array): Access | undefined;
+  /** Authenticates a proof; `undefined` when it is wrong. */
+  accessProved(proof: HttpProof): Access | undefined;
   /** Returns the limit that keeps the client at `host:port` from logging in, if any. */
   maybeRefuseLogin?(remoteAddress: string): ConnectionLimit | undefined;
   /** Called when the client at `host:port` sent wrong credentials. */
@@ -131,7 +135,7 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
     const limit = authorization === undefined ? undefined : guard.maybeRefuseLogin?.(remoteOf(request));
     // A secret that may be a guess is ignored. Probes need none.
     const login = limit === undefined ? authorization : undefined;
-    const access = guard.isSecured ? accessIn(login, guard) : OPEN_ACCESS;
+    const access = guard.isSecured ? accessIn(guard, login, request.url) : OPEN_ACCESS;
     if (access !== undefined) guard.onAuthenticated?.(remoteOf(request));
     // Count wrong credentials even on public endpoints, because the response shows whether they were right.
     else if (login !== undefined) guard.onWrongSecret?.(remoteOf(request));
@@ -201,7 +205,7 @@ function answerTo(
     };
   // Authenticate before routing, so that a 404 does not reveal which paths exist.
   if (access === undefined) {
-    const headers = { "www-authenticate": CHALLENGES };
+    const headers = { "www-authenticate": CHALLENGES, [CHALLENGE_HEADER]: challengeAt(wallMs()) };
     return { status: 401, type: TEXT, body: "The cluster's secret is required\n", headers };
   }
   if (!mayUse(access.grants, "admin"))
@@ -233,8 +237,10 @@ function verdict({ isGood, line }: Verdict): Answer {
   return { status: isGood ? 200 : 503, type: TEXT, body: `${line}\n` };
 }
 
-function accessIn(header: string | undefined, guard: HttpGuard): Access | undefined {
-  const [, scheme = "", given = ""] = /^(Bearer|Basic) +(.+)$/i.exec(header ?? "") ?? [];
+function accessIn(guard: HttpGuard, header = "", target = ""): Access | undefined {
+  const proof = proofIn(header, target, wallMs());
+  if (proof !== undefined) return guard.accessProved(proof);
+  const [, scheme = "", given = ""] = /^(Bearer|Basic) +(.+)$/i.exec(header) ?? [];
   // Without Basic credentials, check the Bearer token ("" if absent) against the cluster's secret. Node.js
   // decodes headers as Latin-1, so encoding as Latin-1 restores the token's bytes.
   if (scheme.toLowerCase() !== "basic") return guard.accessOf(DEFAULT_USER, Buffer.from(given, "latin1"));

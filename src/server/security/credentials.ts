@@ -1,17 +1,28 @@
 // A node's credentials: secrets, users and certificates. Those from files are hot-reloaded when the files
 // change. An invalid file is logged once, and the previous credentials stay in force.
 
-import { equalGrants, equalLists } from "../../base/connection/acl-grants.ts";
+import { equalGrants, equalLists, type Grants } from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
 import type { Access } from "../../io/links/link.ts";
 import {
   fingerprint,
   keyFingerprint,
   matchingSecrets,
+  type SecretBytes,
   type SecretList,
+  secretsProved,
   type User,
+  type UserKey,
   userKeyOf,
+  userKeyProved,
 } from "../../io/security/auth-proofs.ts";
+import {
+  derivePassword,
+  PASSWORD_PURPOSES,
+  PASSWORDS,
+  type PasswordProtocol,
+} from "../../io/security/derived-passwords.ts";
+import type { HttpProof } from "../../io/security/http-proof.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { NodeLogger } from "../observability/logger.ts";
@@ -105,17 +116,29 @@ export class Credentials {
   /**
    * Authenticates a plaintext secret; `undefined` for a wrong one. Takes the same time for any name.
    *
-   * @param name A user's name, or {@link DEFAULT_USER} for the cluster's secret.
+   * @param name A user's name, or {@link DEFAULT_USER} for the cluster's secret and its passwords.
+   * @param protocol Decides which of the derived passwords are valid.
    */
-  accessOf(name: string, secret: Uint8Array): Access | undefined {
+  accessOf(name: string, secret: Uint8Array, protocol: PasswordProtocol = "redis"): Access | undefined {
     const user = this.#users.get(name);
     const key = userKeyOf(user, name, secret);
     const proved = matchingSecrets(this.secrets, secret);
-    if (name === DEFAULT_USER && proved.length > 0)
-      return { user: "", grants: undefined, provedBy: proved.map(fingerprint) };
-    return user !== undefined && key !== undefined
-      ? { user: name, grants: user.grants, provedBy: [keyFingerprint(key)] }
-      : undefined;
+    const derived = PASSWORD_PURPOSES.filter((purpose) => PASSWORDS[purpose].protocol === protocol).map(
+      (purpose) => {
+        const isSource = (own: SecretBytes) =>
+          matchingSecrets([derivePassword(own, purpose)], secret).length > 0;
+        return clusterAccess(this.secrets.filter(isSource), PASSWORDS[purpose].grants);
+      },
+    );
+    if (name !== DEFAULT_USER) return userAccess(user, key);
+    return clusterAccess(proved) ?? derived.find((access) => access !== undefined);
+  }
+
+  /** Like {@link accessOf}, for a proof of the secret. */
+  accessProved({ user: name, input, proof }: HttpProof): Access | undefined {
+    if (name === "") return clusterAccess(secretsProved(this.secrets, input, proof));
+    const user = this.#users.get(name);
+    return userAccess(user, userKeyProved(user, input, proof));
   }
 
   /** Whether a past login is still valid: its secret is still accepted and its permissions are the same. */
@@ -200,6 +223,14 @@ export class Credentials {
     this.#onChange(part);
     return true;
   }
+}
+
+function clusterAccess(proved: SecretList, grants?: Grants): Access | undefined {
+  return proved.length === 0 ? undefined : { user: "", grants, provedBy: proved.map(fingerprint) };
+}
+
+function userAccess(user: User | undefined, key: UserKey | undefined): Access | undefined {
+  return user && key && { user: user.name, grants: user.grants, provedBy: [keyFingerprint(key)] };
 }
 
 function textsOf(users: Users): readonly string[] {

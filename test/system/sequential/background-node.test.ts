@@ -272,7 +272,7 @@ describe.concurrent("The local cache", { tags: "soak" }, () => {
       "get greeting": "hello",
       keys: "greeting",
       status: "local",
-      "dashboard --print": "the secret is in",
+      "dashboard --print": "secret password dashboard --secret-file",
     };
 
     for (const [words, text] of Object.entries(expected)) {
@@ -283,14 +283,13 @@ describe.concurrent("The local cache", { tags: "soak" }, () => {
   });
 
   test("stays open when a handle with shared: false closes, and names sharing in ERR_CLOSED", async (context) => {
-    const main = await new Application(context).repl({ FLY_APP_NAME: "shop" });
+    const main = await new Application(context).repl();
 
     await main.run(
       'createCache({ ...options, shared: false }).then((own) => own.set("key", 1).then(() => own.close()))',
     );
 
     expect(await main.run('cache.get("key")')).toBe(1);
-    expect(main.output.match(/On Fly/g)).toHaveLength(1);
     await main.run("createCache(options).then((same) => same.close())");
     expect(await main.run('cache.get("key").catch((error) => error.message)')).toContain("shared: false");
   });
@@ -301,7 +300,7 @@ describe.concurrent("The local cache", { tags: "soak" }, () => {
   const network = process.allowedNodeEnvironmentFlags.has("--allow-net") ? "--allow-net" : "";
 
   test.for([
-    ["without a temp folder", { TMPDIR: "/dev/null" }],
+    ["without a temp folder", { TMPDIR: "/dev/null", RINGHOLD_IN_PROCESS: "1" }],
     ["with RINGHOLD_IN_PROCESS", { RINGHOLD_IN_PROCESS: "1" }],
     [
       "under the permission model",

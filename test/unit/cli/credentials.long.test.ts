@@ -1,4 +1,4 @@
-// How commands treat the cluster's secret: which of them send it, and how often they read it.
+// How commands treat the cluster's secret: they do not send it, and read it once.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { Socket } from "node:net";
@@ -31,16 +31,17 @@ const run = (args: readonly string[]) =>
   ringhold([...args, "--secret-file", secretFile], { env: { RINGHOLD_URL: node.url } });
 
 test.each([
-  ["snapshot import", "does not send", [entries]],
-  ["snapshot export", "does not send", [join(folder, "export.jsonl")]],
-  ["status", "sends", []],
-])("%s %s the secret itself", async (command, verb, args) => {
+  ["snapshot import", [entries]],
+  ["snapshot export", [join(folder, "export.jsonl")]],
+  ["status", []],
+])("%s does not send the secret itself", async (command, args) => {
   const write = vi.spyOn(Socket.prototype, "write");
 
   expect((await run([...command.split(" "), ...args])).stderr).not.toContain("error");
 
   const sent = write.mock.calls.map(([chunk]) => Buffer.from(chunk).toString());
-  expect(sent.join("").includes(SECRET)).toBe(verb === "sends");
+  expect(sent.join("")).toContain("HTTP/1.1");
+  expect(sent.join("")).not.toContain(SECRET);
 });
 
 test.each([

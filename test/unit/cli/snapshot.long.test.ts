@@ -42,8 +42,9 @@ describe("ringhold snapshot", () => {
     expect(refused.stdout).toContain("start it with --data");
   });
 
-  test("import says how many entries were evicted when the file does not fit", async () => {
-    const small = await startNode({ listen: "127.0.0.1:0", memory: "16mb" });
+  test("import says how many entries were evicted when the file does not fit a node with a secret", async () => {
+    const secret = "a secret of sixteen bytes";
+    const small = await startNode({ listen: "127.0.0.1:0", memory: "16mb", secret });
     onTestFinished(() => small.stop());
     const file = join(folder, "too-large.jsonl");
     const lines = Array.from({ length: 3_000 }, (_, key) =>
@@ -51,7 +52,9 @@ describe("ringhold snapshot", () => {
     );
     writeFileSync(file, lines.join("\n"));
 
-    const { code, stdout, stderr } = await snapshot(small, "import", file, "--json");
+    const { code, stdout, stderr } = await ringhold(["snapshot", "import", file, "--json"], {
+      env: { RINGHOLD_URL: small.url, RINGHOLD_SECRET: secret },
+    });
 
     const { stored, evicted } = JSON.parse(stdout);
     expect([code, stored]).toEqual([0, 3_000]);

@@ -4,6 +4,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { parseBytes } from "../../../src/base/text/units.ts";
+import { derivePassword } from "../../../src/io/security/derived-passwords.ts";
 import { allRows, codesIn, readPage } from "../../support/pages.ts";
 import { hasProgram, run } from "../../support/programs.ts";
 import { ringhold } from "../../support/run-command.ts";
@@ -97,6 +98,14 @@ describe.runIf(await hasProgram("helm", ["version"]))("helm template", () => {
     ["readiness: { quorum: true }", '"/readyz?quorum=true"'],
   ])("renders %s with the readiness probe %s", async (values, path) => {
     expect(await render(values)).toContain(`path: ${path},`);
+  });
+
+  test("gives Redis clients and Prometheus the passwords that the nodes derive from the secret", async () => {
+    const page = await render("nodes: 3");
+    const stored = (key: string) => atob(new RegExp(`^  ${key}: "(.+)"$`, "m").exec(page)![1]!);
+
+    for (const purpose of ["redis", "monitor"] as const)
+      expect(stored(`${purpose}-password`)).toBe(derivePassword(stored("secret"), purpose));
   });
 
   test("sets a variable once, to the value of env, when the chart sets it too", async () => {

@@ -480,17 +480,23 @@ describe("Users of collections", () => {
 });
 
 describe("Users of the pages", () => {
-  test("GET /status returns 200 only to a user of the class admin", async () => {
-    const { address } = nodes[0]!.status();
-    const status = async (user: string, secret: string) =>
-      (await httpGet(address, "/status", { user, secret, timeoutMs: TIMEOUT_MS })).status;
+  test.each(["a password", "a proof"])(
+    "GET /status with %s returns 200 only to a user of the class admin",
+    async (login) => {
+      const { address } = nodes[0]!.status();
+      const status = async (user: string | undefined, secret: string) => {
+        const headers = { authorization: `Basic ${btoa(`${user ?? "default"}:${secret}`)}` };
+        if (login === "a password") return (await fetch(`http://${address}/status`, { headers })).status;
+        return (await httpGet(address, "/status", { user, secret, timeoutMs: TIMEOUT_MS })).status;
+      };
 
-    expect(await status("admin-a", secretOf("admin-a"))).toBe(200);
-    expect(await status("app", secretOf("app"))).toBe(403);
-    expect(await status("app", SECRET)).toBe(401);
-    expect(await status("nobody", secretOf("admin-a"))).toBe(401);
-    expect(await status("default", SECRET)).toBe(200);
-  });
+      expect(await status("admin-a", secretOf("admin-a"))).toBe(200);
+      expect(await status("app", secretOf("app"))).toBe(403);
+      expect(await status("app", SECRET)).toBe(401);
+      expect(await status("nobody", secretOf("admin-a"))).toBe(401);
+      expect(await status(undefined, SECRET)).toBe(200);
+    },
+  );
 });
 
 describe("A users file that changes", () => {

@@ -56,7 +56,8 @@ async function listen(
     { ...PAGES, ...options.pages },
     {
       isSecured: credentials.isSecured,
-      accessOf: (name, given) => credentials.accessOf(name, given),
+      accessOf: (name, given) => credentials.accessOf(name, given, "http"),
+      accessProved: (proof) => credentials.accessProved(proof),
       onWrongSecret: () => options.onWrong?.(),
     },
   );

@@ -1,0 +1,64 @@
+// This release's commands and local caches beside those of the previous release.
+// @module-tag linux
+
+import { symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test, vi } from "vitest";
+import { startNode } from "../../../src/index.ts";
+import { httpGet } from "../../../src/local/node-http.ts";
+import { Application, COUNT, FILL, newAddresses, REPL } from "../../support/application.ts";
+import { recordingRelay } from "../../support/recording-relay.ts";
+import { ringhold } from "../../support/run-command.ts";
+import { commandOf, PREVIOUS, releasedPackage } from "./released.ts";
+
+const PATIENCE = { timeout: 120_000, interval: 200 };
+const SECRET = "a secret of sixteen bytes";
+
+test("ringhold status gives the verdict of a node of the previous release without sending it the secret", async (context) => {
+  const [listen = ""] = await newAddresses(1);
+  const relay = await recordingRelay(context, listen);
+  const env = { RINGHOLD_SECRET: SECRET, RINGHOLD_TIMEOUT: "30s" };
+  const flags = ["--listen", listen, "--advertise", relay.address, "--name", "old", "--replicas", "2"];
+  new Application(context).start([commandOf(await releasedPackage(PREVIOUS)), "node", ...flags], env);
+  await vi.waitFor(async () => expect((await httpGet(listen, "/readyz")).status).toBe(200), PATIENCE);
+  const run = (line: string, url: string) => ringhold([...line.split(" "), "--server", url], { env });
+
+  expect(await run("status --check", relay.address)).toMatchObject({
+    code: 3,
+    stdout: expect.stringMatching(/^UNSAFE/),
+  });
+  expect(await run("ring", relay.address)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("runs 0.10.0"),
+  });
+  await using node = await startNode({
+    listen: "127.0.0.1:0",
+    join: relay.address,
+    secret: SECRET,
+    replicas: 2,
+  });
+  expect((await run("status", node.url)).stdout).toContain("old");
+
+  expect(relay.sent()).toContain("GET /status");
+  expect(relay.sent()).not.toMatch(/authorization/i);
+});
+
+test("A local cache of the previous release keeps its keys in an upgrade, and from another environment", async (context) => {
+  const app = new Application(context);
+  symlinkSync(await releasedPackage(PREVIOUS), join(app.folder, "node_modules", "released"));
+  const old = app.start([app.write("old.js", REPL.replace('"ringhold"', '"released"'))], {
+    NODE_ENV: "staging",
+  });
+  await old.run(FILL);
+  const hosts = app.hosts();
+  const [current, other] = [
+    await app.repl({ NODE_ENV: "staging" }),
+    await app.repl({ NODE_ENV: "production" }),
+  ];
+
+  await other.run("cache.clear()");
+  await old.end("SIGTERM");
+  await vi.waitFor(() => expect(app.hosts().filter((pid) => hosts.includes(pid))).toEqual([]), PATIENCE);
+
+  expect([await current.run(COUNT), await other.run(COUNT)]).toEqual([200, 0]);
+});
