@@ -21,7 +21,7 @@ export interface Sample {
   readonly bytes: number;
   readonly bytesMax: number;
   readonly clients: number;
-  /** How many of the `clients` are Redis connections. Missing if none is, and up to release 0.5.0. */
+  /** How many of the `clients` are Redis connections. Missing if none is. */
   readonly redisClients?: number;
   /** The worst event loop lag during the sample's interval. */
   readonly lateMs: number;

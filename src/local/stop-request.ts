@@ -18,7 +18,7 @@ export function onStopRequest(stop: () => void): void {
 /**
  * Sends a stop request, without waiting for its effect.
  *
- * @param terminate Sends SIGTERM. On Windows it ends a node that has no pipe yet, or is of an older release.
+ * @param terminate Sends SIGTERM. On Windows it ends a node that has no pipe yet.
  */
 export function requestStop(pid: number, terminate: () => void): void {
   if (process.platform !== "win32") {

@@ -347,8 +347,8 @@ const placeChange = struct<Pick<MemberRecord, "placeSeq" | "wanted">>({
 });
 
 /**
- * The codec of a cluster member's gossip record. Older releases reject the extra field that describes a
- * change of zone or weight. It is therefore omitted unless the member has requested such a change.
+ * The codec of a cluster member's gossip record. The field that describes a change of zone or weight is
+ * omitted unless the member has requested such a change.
  */
 export const memberRecord: Field<MemberRecord> = {
   pack(record) {

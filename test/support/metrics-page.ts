@@ -1,7 +1,6 @@
 // Builds a node's metrics page with every metric present, for tests of the manual and of the page's format.
 
 import { EventRecorder } from "../../src/server/observability/events.ts";
-import type { MetricsOptions } from "../../src/server/observability/metric-writer.ts";
 import { metricsPage } from "../../src/server/observability/metrics.ts";
 import { RequestMetrics } from "../../src/server/observability/request-metrics.ts";
 import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../unit/server/fakes.ts";
@@ -9,7 +8,7 @@ import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../unit/server/fakes.ts";
 const recordNothing = { error() {}, warn() {}, info() {}, debug() {} };
 
 /** Returns the metrics page of a node that has seen every event type and has all optional parts enabled. */
-export function fullMetricsPage(options: MetricsOptions = {}): string {
+export function fullMetricsPage(): string {
   const events = new EventRecorder(recordNothing);
   for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.record(event);
   events.record({ type: "clockOff", skewMs: 1, isOff: false });
@@ -25,5 +24,5 @@ export function fullMetricsPage(options: MetricsOptions = {}): string {
   const status = { ...aStatus(), secrets: { behind: [] } as never, snapshots, cpu };
   const requests = new RequestMetrics();
   for (let read = 0; read < 1_000; read++) requests.hotKeys.read("a");
-  return metricsPage({ events, requests, ...options }, status, shell);
+  return metricsPage({ events, requests }, status, shell);
 }

@@ -45,8 +45,6 @@ export function nestedPages(): readonly Page[] {
     "docs/examples/README.md",
     "src/README.md",
     "test/guarantees.md",
-    "docs/changelog/0.1-0.3.md",
-    "docs/changelog/0.4-0.6.md",
     ...reference,
   ].map(readPage);
 }

@@ -41,8 +41,7 @@ function currentRing(view: ClusterView): RingReport {
   const { ringId, replicas } = view.asked;
   const inRing = ringMembersOf(view);
   const copies = Math.min(replicas, inRing.length);
-  // Nodes up to 0.2.0 do not say what they tolerate.
-  const { tolerates = copies > 2 ? "process" : "nothing" } = view.asked;
+  const { tolerates = "nothing" } = view.asked;
   const members = inRing.map((member) => {
     const { id, zone, placementZone, weight, slotsOwned, slotsReplicated, share, shareIdeal } = member;
     const own = view.answers.get(id)?.store;

@@ -34,7 +34,8 @@ function checkSeparation(ring: Ring, members: readonly LayoutMember[]): readonly
   if (ring.zoneRule !== "distinct") {
     const weights = zones.map(({ zone, weight }) => `${zone} ${weight}`).join(", ");
     const what = `the zones' weights are uneven (${weights}), so separation was given up for balance: some keys have several copies in one zone, and can be lost with it`;
-    const cure = nodesToAdd(members, ring.copies) ?? "upgrade all nodes: they then group the small zones";
+    const cure =
+      nodesToAdd(members, ring.copies) ?? "bring back any missing node: the nodes then group the small zones";
     return [{ degree: "risk", what, cure }];
   }
   const { zone, weight: count } = weighZones(members.map((member) => ({ ...member, weight: 1 })))[0]!;

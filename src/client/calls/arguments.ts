@@ -82,8 +82,8 @@ export interface KeepOptions {
    */
   readonly pinned?: boolean | undefined;
   /**
-   * For data that cannot be loaded again: a full node evicts other entries first, until such entries take three
-   * quarters of what it may evict. Unlike `pinned`, it has no quota and never fails a write.
+   * For data that cannot be loaded again: a full node evicts other entries first, until such entries take
+   * three quarters of what it may evict. Unlike `pinned`, it has no quota and never fails a write.
    * @default false
    */
   readonly evictLast?: boolean | undefined;

@@ -36,7 +36,7 @@ export function partsOfError(error: Error): ErrorParts {
 }
 
 /**
- * Converts an error to the array that is stored. Release 0.1.0 reads only its first three items: name,
+ * Converts an error to the array that is stored. Its first three items are the name,
  * message and cause. Further items are added only if needed. Properties for which `isLeftOut` is true are
  * omitted.
  */

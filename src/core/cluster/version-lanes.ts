@@ -6,7 +6,7 @@
 // - All other nodes share one more. They only write under a promised ballot, and a number is promised once.
 // - A client on the fast path has a lane of even numbers, which the key's first replica has granted it.
 //
-// Origins still order the equal numbers that earlier releases draw, or two writers under different rings.
+// Origins still order the equal numbers that two writers draw under different rings.
 // Rejected: resolving ties at the replicas, of which none may have seen both writes when the condition comes.
 
 import type { Slot } from "../../base/ids.ts";
@@ -18,7 +18,7 @@ import { type HybridClock, STAMPS_PER_MS } from "./hybrid-clock.ts";
 const BLOCK_STAMPS = 128;
 /**
  * The first clients get 32 numbers a millisecond, the next 8, and the rest one. Each width has its part of
- * every block of stamps. Clients of earlier releases begin each millisecond with the numbers below these.
+ * every block of stamps.
  */
 const CLIENT_WIDTHS = [
   { stride: STAMPS_PER_MS / 32, from: 8, until: 32 },

@@ -32,8 +32,8 @@ import type { SnapshotRestoreState } from "./snapshot-restore-state.ts";
 const FORMER_MS_MAX = 10_000;
 
 /**
- * The shortest time between two restarts of seed discovery because the cluster being joined is dead. Nodes on
- * older releases may keep directing this node to the same dead cluster.
+ * The shortest time between two restarts of seed discovery because the cluster being joined is dead. A seed
+ * may keep directing this node to the same dead cluster.
  */
 const OVER_SPACING_MS = 1_000;
 

@@ -401,7 +401,7 @@ export function placeAfterRestart(
   };
   const isWanted = (place: Zoned) => wanted.zone === place.zone && wanted.weight === place.weight;
   if (isWanted(received)) return { zone, weight, placeSeq: self.placeSeq, wanted: undefined };
-  // A member of a zone group stays in it, even beside older releases, which would serve a new request.
+  // A member of a zone group stays in it.
   const isServed = isWanted(asked) && wantedPlace(received) === undefined;
   return { zone, weight, placeSeq: isServed ? wanted.seq : self.placeSeq, wanted };
 }

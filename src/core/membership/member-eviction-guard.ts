@@ -165,10 +165,10 @@ export class MemberEvictionGuard {
    * Decides which members to evict. `ring` has all ring members, including this node, sorted by id. `joining`
    * is the number of live members waiting to enter the ring.
    */
-  decide(ring: readonly Candidate[], nowMs: number, joining = 0, isPrompt = false): EvictionDecision {
+  decide(ring: readonly Candidate[], nowMs: number, joining = 0): EvictionDecision {
     const alive = ring.filter(({ liveness }) => liveness === "alive");
     const replaced = this.#replaceable(ring, joining);
-    const replaceable = replaced.length === 0 && isPrompt ? this.#goneAndDue(ring, nowMs) : replaced;
+    const replaceable = replaced.length === 0 ? this.#goneAndDue(ring, nowMs) : replaced;
 
     const dead = replaceable.length > 0 ? replaceable : ring.filter(this.#isPastGrace);
     const whole = ring.filter(({ isGone }) => !isGone).length;

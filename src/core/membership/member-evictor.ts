@@ -19,13 +19,6 @@ const EXCUSED_MS_MAX = 600_000;
 /** The most live members asked for a full sync per eviction check, to confirm a death. */
 const ASKS_MAX = 3;
 
-/**
- * How soon dead members are evicted. `prompt`: a member that has certainly shut down may be evicted before
- * the grace period ends. `delayed`: the grace period applies, because some member runs an older release.
- * `paused`: no evictions, because the cluster is recovering from a lost majority.
- */
-export type EvictionPace = "prompt" | "delayed" | "paused";
-
 export interface MemberEvictorParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
@@ -37,7 +30,8 @@ export interface MemberEvictorParts {
   readonly condemns: boolean;
   isReachable(member: MemberId): boolean;
   ringId(): RingId | "";
-  pace(): EvictionPace;
+  /** Whether no member may be evicted, because the cluster is recovering. */
+  isPaused(): boolean;
 }
 
 /** Periodically runs the eviction rules and gossips the result. */
@@ -55,14 +49,13 @@ export class MemberEvictor {
     const nowMs = step.now.monoMs;
     if (nowMs < this.deadlineMs()) return;
     this.#atMs = nowMs + CHECK_MS;
-    const pace = this.#parts.pace();
-    if (pace === "paused") return;
+    if (this.#parts.isPaused()) return;
     const ring = table.all().filter(({ record }) => isInRing(record.ringState));
     const candidates = ring.map((member) => this.#candidate(member, nowMs));
     const newcomers = this.#joining().filter(({ record, livenessSinceMs }) =>
       guard.mayReplace(record.id, nowMs - livenessSinceMs),
     );
-    const { evict, ask } = guard.decide(candidates, nowMs, newcomers.length, pace === "prompt");
+    const { evict, ask } = guard.decide(candidates, nowMs, newcomers.length);
     for (const id of prng.shuffled(ask).slice(0, ASKS_MAX)) {
       const member = table.get(id);
       if (member !== undefined) messenger.askSync(member, step);

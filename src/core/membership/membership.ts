@@ -46,7 +46,7 @@ import { formerRecord, initialRecord } from "./initial-member-records.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import { LocalHealthScore } from "./local-health-score.ts";
 import { MemberEvictionGuard } from "./member-eviction-guard.ts";
-import { type EvictionPace, excusedUntilMsOf, MemberEvictor } from "./member-evictor.ts";
+import { excusedUntilMsOf, MemberEvictor } from "./member-evictor.ts";
 import { isRefusing, type Member, MemberTable } from "./member-table.ts";
 import { MemberTableSync } from "./member-table-sync.ts";
 import { namesakeAfter, showsEnd } from "./namesake.ts";
@@ -81,8 +81,8 @@ export interface MembershipConfig extends Pick<ProbeView, "areAllHeard"> {
   isReachable?(member: MemberId): boolean;
   /** Whether a dead member is marked `condemned` until its slots are copied, then evicted. @default false */
   readonly condemns?: boolean;
-  /** Returns how soon dead members may be evicted at present. @default always "delayed" */
-  evictionPace?(): EvictionPace;
+  /** Whether no member may be evicted at present. @default never */
+  isEvictionPaused?(): boolean;
   /** Returns the current ring's ID, used to find members that still report an older ring. @default "" */
   ringId?(): RingId | "";
 }
@@ -159,7 +159,7 @@ export class Membership {
     const shared = { options, table, messenger, view };
     const ringId = config.ringId ?? (() => "" as const);
     const isReachable = config.isReachable ?? (() => true);
-    const pace = config.evictionPace ?? (() => "delayed" as const);
+    const isPaused = config.isEvictionPaused ?? (() => false);
     const syncPrng = prng.fork("sync");
     const laggards = new LaggingMembers(table, ringId, prng.fork("laggards"), nowMs);
     this.#options = options;
@@ -174,7 +174,7 @@ export class Membership {
     this.#finder = new DiscoveryRunner({ table, messenger, contacts });
     this.#guard = guard;
     this.#evictor = new MemberEvictor(
-      { ...shared, guard, prng: syncPrng, condemns, isReachable, ringId, pace },
+      { ...shared, guard, prng: syncPrng, condemns, isReachable, ringId, isPaused },
       nowMs,
     );
     this.#syncs = new MemberTableSync({ ...shared, laggards, prng: syncPrng }, nowMs);

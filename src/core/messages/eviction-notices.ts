@@ -1,6 +1,5 @@
 // Messages that keep the replicas of a key in agreement on eviction: which entries were purged (evicted, or
-// their tombstones dropped), which were read, and how much room is left for pinned entries. Sent only to
-// nodes with the capability `purges`.
+// their tombstones dropped), which were read, and how much room is left for pinned entries.
 
 import type { MemberId } from "../../base/ids.ts";
 

@@ -99,7 +99,7 @@ export interface DepartedBoot extends Pick<MemberRecord, "id" | "address" | "gen
   readonly outForMs: number;
 }
 
-/** Tells a starting node which members left or were evicted long ago. Needs the capability `departed`. */
+/** Tells a starting node which members left or were evicted long ago. */
 export interface Departed {
   readonly kind: "departed";
   readonly boots: readonly DepartedBoot[];

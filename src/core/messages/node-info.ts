@@ -10,10 +10,10 @@ export interface Secrets {
   readonly fingerprints: readonly string[];
 }
 
-/** Announces the sender's software version, once per connection. Release 0.1.0 does not send it. */
+/** Announces the sender's software version, once per connection. */
 export interface BuildInfo {
   readonly kind: "buildInfo";
-  /** The release and its Git commit, as in `0.2.0+3f2a1c9`. */
+  /** The release and its Git commit, as in `0.11.0+3f2a1c9`. */
   readonly build: string;
 }
 

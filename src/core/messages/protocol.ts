@@ -22,8 +22,8 @@ type Additions = {
 const ADDED: Additions = {};
 
 /**
- * Whether a link of that protocol may carry the message. A link drops any other, because the peer may have been
- * rolled back while the message was queued. To the sender, that is a lost message.
+ * Whether a link of that protocol may carry the message. A link drops any other, because the peer may have
+ * been rolled back while the message was queued. To the sender, that is a lost message.
  */
 export function isInProtocol(message: Message, protocol: number): boolean {
   if (protocol >= PROTOCOL_2) return true;

@@ -13,7 +13,7 @@
 //    "maybe".
 //
 // Cases 2 and 3 are decided from the replicas' histories (`outcome-from-histories.ts`). Where some are
-// missing, as from an earlier release, the last version that each replica recorded may still be enough.
+// missing, the last version that each replica recorded may still be enough.
 
 import type { MemberId } from "../../base/ids.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";

@@ -1,9 +1,6 @@
 // Cursors of key scans in hash order (`store/slot-walk.ts`). Such a cursor takes the place of the key in the
 // field `after`. It looks like the key of a transaction's record, which no scan lists, so the two kinds of
 // cursor cannot be confused. Cursors compare as text.
-//
-// A node without the capability `hash-order` is sent "" instead. It lists the slot from its start in key
-// order, and the scan continues in that order.
 
 import { RECORD_PREFIX } from "../store/entry.ts";
 

@@ -1,8 +1,8 @@
 // Key scans over whole hash slots, which one replica answers from its own copy. A scan covers only one of the
 // Redis numbered databases. The scan's key prefix determines which (`base/keys/redis-key-encoding.ts`).
 //
-// The request's cursor selects the order within a slot (`hash-cursor.ts`). Key order, which releases up to
-// 0.4.0 rely on, has to list and sort the whole slot for each reply.
+// The request's cursor selects the order within a slot (`hash-cursor.ts`). Key order, which divides
+// the keys of one hash, has to list and sort the whole slot for each reply.
 
 import type { Slot } from "../../base/ids.ts";
 import { databaseOf } from "../../base/keys/redis-key-encoding.ts";

@@ -9,8 +9,7 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import type { MemberRecord } from "../messages/members.ts";
 
 /**
- * The `settledRingId` of a joining node on probation. A joining node has no other use for that field, and
- * older releases ignore it there.
+ * The `settledRingId` of a joining node on probation. A joining node has no other use for that field.
  */
 export const ON_PROBATION = "0000000000000000" as RingId;
 

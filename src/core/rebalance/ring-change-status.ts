@@ -24,9 +24,9 @@ export interface ChangeStatus {
   /** How many slots this node has copied in this phase, and how many it must copy in total. */
   readonly slotsDone: number;
   readonly slotsTotal: number;
-  /** The slots whose entries have arrived, compared or not. Missing without a copy job, and up to 0.5.0. */
+  /** The slots whose entries have arrived, compared or not. Missing without a copy job. */
   readonly slotsReceived?: number | undefined;
-  /** The change that has just taken effect, while the nodes finish it. Added after 0.5.0. */
+  /** The change that has just taken effect, while the nodes finish it. */
   readonly enacted?: Pick<ChangeStatus, "entering" | "going">;
   /** Milliseconds since this node began copying in this phase; 0 if it has nothing to copy. */
   readonly elapsedMs: number;

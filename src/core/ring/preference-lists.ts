@@ -11,7 +11,7 @@
 // Cassandra's NetworkTopologyStrategy, and CASSANDRA-3810 for the danger of a small zone.
 //
 // Rejected: choosing further replicas by score. It would balance hundreds of nodes better, but switching
-// would move two thirds of all copies and exclude older releases. For the same reason, uneven zones are
+// would move two thirds of all copies and forbid a rolling upgrade. For the same reason, uneven zones are
 // grouped before they reach this function (`zone-groups.ts`).
 
 import { assert } from "../../base/assert.ts";

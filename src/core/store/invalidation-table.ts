@@ -11,7 +11,7 @@
 // 2. A peer that may have missed the rules runs anti-entropy, and so does a replica that receives an older
 //    value late (`invalidation/invalidation-sync.ts`).
 // 3. Late snapshots and the winner of a cluster merge lose entries (`core/recovery`).
-// 4. Releases up to 0.4.0 gave a tombstone the version and origin of its value. So once rules are retired,
+// 4. A snapshot up to 0.4.0 gives a tombstone its value's version and origin. So once rules are retired,
 //    slots are compared by digests that tell the two apart, and such a tombstone replaces its value.
 //
 // A numbered database (`base/keys/redis-key-encoding.ts`) has one rule, that of its prefix, which is never
@@ -37,7 +37,7 @@ export const IN_USE_VERSION = 1;
 export interface InvalidationRules {
   readonly tags: readonly (readonly [hash: number, version: number])[];
   readonly prefixes: readonly (readonly [prefix: string, version: number])[];
-  /** All tagged entries up to this version are invalidated. Only releases up to 0.4.0 create this rule. */
+  /** All tagged entries up to this version are invalidated. Only snapshots up to 0.4.0 have this rule. */
   readonly taggedVersion: number;
   /** For each of `tags`, its {@link tagChecksumOf}. 0 covers every tag with the hash. @default all 0 */
   readonly checksums?: readonly number[];

@@ -4,7 +4,8 @@
 // vanish with it, so listening is the election. Other systems elect in a temp folder (host-election.ts).
 //
 // A local cache has no configured secret, so its host keeps one in that folder. On Linux it also takes part
-// in the folder's election, where processes of 0.3.0 look for it. A host restores files that were deleted.
+// in the folder's election, where processes on Bun and Deno look for it. A host restores files that were
+// deleted.
 
 import { createHash } from "node:crypto";
 import { once } from "node:events";
@@ -45,9 +46,9 @@ export class MeetingPoint {
   /** Connects to the host; resolves to `undefined` if there is none. */
   async connect(): Promise<HostChannel | undefined> {
     const named = this.#name === undefined ? undefined : await maybeConnect(this.#name);
-    if (named !== undefined) return new HostChannel(named, false);
+    if (named !== undefined) return new HostChannel(named);
     const socket = this.#electsInFolder ? await connectToHost(this.#folder()) : undefined;
-    return socket && new HostChannel(socket, true);
+    return socket && new HostChannel(socket);
   }
 
   /** The host's process, as far as the system tells. */
@@ -67,7 +68,7 @@ export class MeetingPoint {
     this.#onChannel = onChannel;
     try {
       if (this.#name !== undefined) {
-        this.#namedServer = this.#newServer(false);
+        this.#namedServer = this.#newServer();
         await once(this.#namedServer.listen({ path: this.#name, exclusive: true }), "listening");
       }
       if (await this.restore()) return true;
@@ -130,7 +131,7 @@ export class MeetingPoint {
 
   async #claimFolder(): Promise<boolean> {
     this.#folderServer?.close();
-    this.#folderServer = this.#newServer(true);
+    this.#folderServer = this.#newServer();
     try {
       this.#claim = await maybeClaim(this.#folder(), this.#folderServer);
       return this.#claim !== undefined;
@@ -144,8 +145,8 @@ export class MeetingPoint {
     }
   }
 
-  #newServer(isPrivate: boolean): Server {
-    const server = createServer((socket) => this.#onChannel?.(new HostChannel(socket, isPrivate)));
+  #newServer(): Server {
+    const server = createServer((socket) => this.#onChannel?.(new HostChannel(socket)));
     return server.on("error", ignoreError).unref();
   }
 }

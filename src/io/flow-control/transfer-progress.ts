@@ -3,7 +3,7 @@
 //
 // The receiver sees the bytes arrive. The sender cannot tell from its send buffer, because the operating
 // systems hold megabytes, also for a frozen process. So the receiver answers with unsolicited WebSocket pongs
-// (RFC 6455, section 5.5.3), which earlier releases ignore.
+// (RFC 6455, section 5.5.3).
 
 import type { Socket } from "node:net";
 import type WebSocket from "ws";

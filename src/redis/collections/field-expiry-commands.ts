@@ -119,7 +119,7 @@ const hsetex: CollectionCommand = {
   native(call, wallMs) {
     const { flags, expiresAt, pairs } = parseHsetex(call, wallMs);
     if (flags.length > 0 || (expiresAt !== undefined && expiresAt <= wallMs)) return undefined;
-    // Encoded as a hash, whose header says that fields expire. Nodes before 0.4.0 must not get those.
+    // Encoded as a hash, whose header says that fields expire.
     const fields = Collection.empty("hash");
     for (const [field, value] of pairs) fields.put(field, fieldPayload(formatOf(value), value, expiresAt));
     const members = fields.encode().value!; // it has a field

@@ -25,7 +25,7 @@ export const EVENT_LABELS: Readonly<Partial<Record<NodeEvent["type"], Label>>> =
   availability: label("available", BOOLEAN),
   hintsDropped: label<EventOf<"hintsDropped">["reason"]>("reason", { overflow: 0, expired: 0, gone: 0 }),
   noQuorum: label("operation", { read: 0, write: 0 }),
-  tableOverflow: label<Exclude<EventOf<"tableOverflow">["table"], "uncertainKeys">>("table", {
+  tableOverflow: label<EventOf<"tableOverflow">["table"]>("table", {
     invalidationRules: 0,
     evictionLog: 0,
     readRepairs: 0,

@@ -7,9 +7,10 @@
 import type { BoundedTable, NodeEvent } from "../../core/events.ts";
 import { EVENT_LABELS } from "./event-labels.ts";
 import type { NodeLogger } from "./logger.ts";
-import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
+import type { MetricWriter } from "./metric-writer.ts";
 
-const STALLED_MS = "stalled_milliseconds_total";
+/** Counted in milliseconds, and shown in seconds. */
+const STALLED = "stalled_seconds_total";
 /** The tables that drop their oldest items in ordinary use. */
 const ROLLING_TABLES: readonly BoundedTable[] = [
   "invalidationRules",
@@ -91,7 +92,7 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
   forged: ["forgeries_refused_total", "Seconds in which a member sent forged messages, by kind"],
   quarantined: ["quarantines_total", "Times a member was quarantined for forged messages"],
   overload: ["overload_changes_total", "Times this node started or stopped shedding load"],
-  stalled: [STALLED_MS, "Milliseconds for which the event loop was stalled"],
+  stalled: [STALLED, "Time the event loop was stalled"],
   clockLeapt: ["clock_leaps_total", "Times the wall clock went forward by a second or more at once"],
   genesis: ["genesis_total", "Clusters that this node bootstrapped or discovered"],
   waitingForSeeds: ["seed_waits_total", "Times this node logged that it is waiting for its seeds"],
@@ -229,17 +230,12 @@ export class EventRecorder {
   }
 
   /** Writes a counter for each event type. */
-  write(writer: MetricWriter, { hasDeprecated = true }: MetricsOptions = {}): void {
+  write(writer: MetricWriter): void {
     for (const [counter, { help, samples }] of this.#counters) {
-      // Prometheus expects seconds. The older metric in milliseconds is kept for existing dashboards.
-      if (counter === STALLED_MS) {
-        const seconds = (samples.get("")?.value ?? 0) / 1_000;
-        writer.counter("ringhold_stalled_seconds_total", "Time the event loop was stalled", seconds);
-        if (!hasDeprecated) continue;
-      }
+      const divisor = counter === STALLED ? 1_000 : 1;
       const name = `ringhold_${counter}`;
       writer.metric(name, "counter", help);
-      for (const { labels, value } of samples.values()) writer.sample(name, labels, value);
+      for (const { labels, value } of samples.values()) writer.sample(name, labels, value / divisor);
     }
   }
 

@@ -213,12 +213,11 @@ function answerTo(
   if (path === "/status")
     return { status: 200, type: "application/json", body: `${JSON.stringify(pages.status())}\n` };
   if (path === "/metrics") {
-    const hasDeprecated = parameters.get("deprecated") !== "false";
     const hasWholeKeys = parameters.get("keys") === "true";
     return {
       status: 200,
       type: METRICS_CONTENT_TYPE,
-      body: pages.metrics({ hasDeprecated, hasWholeKeys, grants: access.grants }),
+      body: pages.metrics({ hasWholeKeys, grants: access.grants }),
     };
   }
   return pages.browser?.({ path, query, headers, access }).then((answer) => answer ?? NOT_FOUND) ?? NOT_FOUND;

@@ -6,8 +6,6 @@ import type { Grants } from "../../base/connection/acl-grants.ts";
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 export interface MetricsOptions {
-  /** Whether to include the earlier names of metrics that were renamed. @default true */
-  readonly hasDeprecated?: boolean;
   /** Whether labels show whole keys, which may be secrets. @default false */
   readonly hasWholeKeys?: boolean;
   /** The reader's permissions. Keys outside its prefixes are left out. */

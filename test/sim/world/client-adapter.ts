@@ -59,7 +59,7 @@ export type LoadOperation =
       readonly claim: Claim;
       readonly ttlMs: number;
     }
-  /** `version` is as in `InvalidateUpToRequest`. Omit it to invalidate in one step, as older clients do. */
+  /** `version` is as in `InvalidateUpToRequest`. Omit it to invalidate in one step. */
   | { readonly f: "invalidate"; readonly key: string; readonly version?: number };
 
 /**

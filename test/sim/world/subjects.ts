@@ -75,7 +75,7 @@ export const createClientWith =
  */
 export const createDirectClient = createClientWith({});
 const createFormerClient = createClientWith({ directBytesMax: 0 });
-/** Creates the default client. One in four sends all sets through a coordinator, as older clients do. */
+/** Creates the default client. One in four sends all sets through a coordinator. */
 export const createCoreClient: ClientFactory = (spec) =>
   (prngFor(spec.seed, `way of ${spec.name}`).below(4) === 0 ? createFormerClient : createDirectClient)(spec);
 

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { fullMetricsPage } from "../../support/metrics-page.ts";
 import { hasProgram } from "../../support/programs.ts";
+import { ONE_EVENT_OF_EACH_TYPE } from "../server/fakes.ts";
 
 const HAS_PROMTOOL = await hasProgram("promtool", ["--version"]);
 
@@ -13,17 +14,15 @@ function promtool(args: readonly string[], input = ""): object {
   return { status, stderr };
 }
 
-test("only the deprecated metric has a unit that is no base unit, and its successor counts seconds", () => {
+test("every metric has a base unit, and stalls are counted in seconds", () => {
   const page = fullMetricsPage();
-  const figure = (unit: string) =>
-    Number(new RegExp(`^ringhold_stalled_${unit}_total (.*)`, "m").exec(page)![1]);
 
-  expect(fullMetricsPage({ hasDeprecated: false })).not.toMatch(/^\w+_(?:ms|milli|micro|minutes|[kmg]b)/m);
-  expect(figure("seconds")).toBe(figure("milliseconds") / 1_000);
+  expect(page).not.toMatch(/^\w+_(?:ms|milli|micro|minutes|[kmg]b)/m);
+  expect(page).toContain(`\nringhold_stalled_seconds_total ${ONE_EVENT_OF_EACH_TYPE.stalled.ms / 1_000}\n`);
 });
 
-test.runIf(HAS_PROMTOOL)("promtool accepts every metric that is not deprecated", () => {
-  const page = fullMetricsPage({ hasDeprecated: false });
+test.runIf(HAS_PROMTOOL)("promtool accepts every metric", () => {
+  const page = fullMetricsPage();
 
   expect(promtool(["check", "metrics"], page)).toEqual({ status: 0, stderr: "" });
 });

@@ -189,7 +189,9 @@ describe("The tables of metrics", () => {
 
   test("include every metric that another page names", () => {
     const known = rows.map((row) => codesIn(row.metric!)[0]!);
-    const named = allPages().flatMap(({ text }) => text.match(/\bringhold_[a-z_]+/g) ?? []);
+    // The changelog also names the metrics that were removed.
+    const pages = allPages().filter(({ path }) => path !== "CHANGELOG.md");
+    const named = pages.flatMap(({ text }) => text.match(/\bringhold_[a-z_]+/g) ?? []);
 
     expect(named.filter((name) => !known.includes(name))).toEqual([]);
   });

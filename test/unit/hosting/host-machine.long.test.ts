@@ -68,8 +68,8 @@ const MUTANTS: readonly Mutant[] = [
     'case "turnTaken":',
     'case "turnTaken": case "declined":',
   ],
-  ["takes no turn", "turns", "releases in a full cluster", "!change.hasTurn", "false"],
-  ["skips the safety check", "turns", "releases in a full cluster", '? "safety"', '? "stop"'],
+  ["takes no turn", "turns", "a release in a full cluster", "!change.hasTurn", "false"],
+  ["skips the safety check", "turns", "a release in a full cluster", '? "safety"', '? "stop"'],
   [
     "counts connections",
     "lastProcess",

@@ -93,6 +93,14 @@ describe("decodeHandshake", () => {
 });
 
 describe("checkHello", () => {
+  test("refuses a peer that lacks the last capability of 0.10.0, and names the remedy", () => {
+    const theirs = { ...speaking({ ...NODE, id: "n2" }), capabilities: CAPABILITIES.slice(0, -1) };
+
+    expect(checkHello(speaking(NODE), theirs, "peer")?.reason).toMatch(
+      /n2.*0\.9\.0 or older.*through 0\.10\.0/,
+    );
+  });
+
   test.each([
     ["two nodes", OTHER, "peer"],
     ["two nodes on the gossip path", OTHER, "gossip"],
@@ -166,7 +174,7 @@ describe("checkHello", () => {
     if (common === undefined) {
       expect(mismatch?.reason).toBe(
         `No common protocol version: node n1 (10.0.0.1:7400) speaks ${min} to ${max}, ` +
-          `node n2 (10.0.0.2:7400) speaks ${otherMin} to ${otherMax}`,
+          `node n2 (10.0.0.2:7400) speaks ${otherMin} to ${otherMax}. Upgrade one release at a time`,
       );
     } else {
       expect(mismatch).toBeUndefined();

@@ -30,33 +30,20 @@
 {{- end -}}
 
 {{/*
-"true" if the installed StatefulSet lists a variable twice, as charts up to 0.7.0 did for an override. Kubernetes
-merges the list by name: removing one of the two entries removes both, and other changes confuse them. So such a
-list stays as it is, and an upgrade that would change it stops.
+Stops an upgrade if the installed StatefulSet lists a variable twice. Kubernetes merges the list by name, so removing
+one of the two entries would remove both.
 */}}
-{{- define "ringhold.hasRepeatedEnv" -}}
+{{- define "ringhold.checkEnv" -}}
 {{- $name := include "ringhold.name" . }}
 {{- $statefulSet := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $names := list }}
-{{- $installed := list }}
 {{- range dig "spec" "template" "spec" "containers" list $statefulSet }}
   {{- range eq .name "node" | ternary .env list }}
     {{- $names = append $names .name }}
-    {{- $installed = print .name "=" (get . "value") | append $installed }}
   {{- end }}
 {{- end }}
 {{- if ne (len $names) (len (uniq $names)) }}
-  {{- $wanted := list }}
-  {{- range include "ringhold.env" . | fromYamlArray }}
-    {{- $wanted = print .name "=" (get . "value") | append $wanted }}
-  {{- end }}
-  {{- range $variable, $value := .Values.env }}
-    {{- $wanted = print $variable "=" (include "ringhold.text" $value) | append $wanted }}
-  {{- end }}
-  {{- if not (deepEqual (sortAlpha $installed) (sortAlpha $wanted)) }}
-    {{- $step := printf "kubectl delete statefulset %s --namespace %s --cascade=orphan" $name .Release.Namespace }}
-    {{- fail (printf "Kubernetes cannot change the nodes' variables, because an earlier chart listed one twice. Run `%s`, which keeps the pods and volumes, and repeat this upgrade" $step) }}
-  {{- end }}
-  {{- true }}
+  {{- $step := printf "kubectl delete statefulset %s --namespace %s --cascade=orphan" $name .Release.Namespace }}
+  {{- fail (printf "Kubernetes cannot change the nodes' variables, because an earlier chart listed one twice. Run `%s`, which keeps the pods and volumes, and repeat this upgrade" $step) }}
 {{- end }}
 {{- end -}}

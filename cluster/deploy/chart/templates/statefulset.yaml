@@ -2,7 +2,7 @@
 {{- $repository := required "Set image.repository to the repository of your Ringhold image" .Values.image.repository }}
 {{- $memory := printf "%dMi" (add .Values.memoryMiB 320) }}
 {{- $env := .Values.env | default dict }}
-{{- $hasRepeatedEnv := include "ringhold.hasRepeatedEnv" . }}
+{{- include "ringhold.checkEnv" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -44,7 +44,7 @@ spec:
             {{- end }}
           env:
             {{- range include "ringhold.env" . | fromYamlArray }}
-            {{- if or $hasRepeatedEnv (not (hasKey $env .name)) }}
+            {{- if not (hasKey $env .name) }}
             - {{ toJson . }}
             {{- end }}
             {{- end }}

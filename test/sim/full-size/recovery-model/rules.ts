@@ -1,5 +1,5 @@
-// The decisions that the model delegates. `CURRENT` calls the product's own functions. The others restate
-// the rules of earlier releases, to show that the search finds their faults.
+// The decisions that the model delegates. `CURRENT` calls the product's own functions. The others are
+// mutants, which show that the search finds their faults.
 
 import { sourcesNeeded } from "../../../../src/core/cluster/cluster-view.ts";
 import { hasSeedMajority } from "../../../../src/core/lifecycle/founding-rules.ts";
@@ -48,8 +48,8 @@ export const CURRENT: Rules = {
   asksSeeds: true,
 };
 
-/** One answer without a member was evidence enough. */
-export const RELEASE_0_4: Rules = {
+/** One answer without a member is evidence enough. */
+export const CREDULOUS: Rules = {
   ...CURRENT,
   canOthersGoOn: (contact) => canOthersGoOn({ ...contact, areOthersUnlisted: false }),
   mayRecover(group) {
@@ -66,7 +66,7 @@ export const RELEASE_0_4: Rules = {
   },
 };
 
-export const RELEASE_0_3: Rules = {
+export const HASTY: Rules = {
   mayRecover(group) {
     const { members, missing, joiners } = group;
     if (missing.length === 1 && group.isRefusing(missing[0]!)) return true;

@@ -1,11 +1,11 @@
-// `npm run model -- DEPTH [0.3.0|0.4.0]`: searches the recovery model from rings of one to five nodes.
+// `npm run model -- DEPTH [hasty|credulous]`: searches the recovery model from rings of one to five nodes.
 
-import { CURRENT, RELEASE_0_3, RELEASE_0_4 } from "./rules.ts";
+import { CREDULOUS, CURRENT, HASTY } from "./rules.ts";
 import { search } from "./search.ts";
 import { initialState, NODES_MAX, SEED_KINDS } from "./state.ts";
 
 const depth = Number(process.argv[2] ?? 6);
-const rules = { "0.3.0": RELEASE_0_3, "0.4.0": RELEASE_0_4 }[process.argv[3] ?? ""] ?? CURRENT;
+const rules = { hasty: HASTY, credulous: CREDULOUS }[process.argv[3] ?? ""] ?? CURRENT;
 
 for (let size = 1; size <= NODES_MAX; size++) {
   for (const seeds of SEED_KINDS) {

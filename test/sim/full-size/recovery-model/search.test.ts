@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { budget } from "../../../support/budget.ts";
-import { CURRENT, RELEASE_0_3, RELEASE_0_4 } from "./rules.ts";
+import { CREDULOUS, CURRENT, HASTY } from "./rules.ts";
 import { search } from "./search.ts";
 import { initialState } from "./state.ts";
 
@@ -28,13 +28,13 @@ test.each([
   { seeds: "three-of", size: 3 },
   { seeds: "three-of", size: 4 },
 ] as const)(
-  "search finds that two sides serve with the rules of 0.4.0 only, from $size nodes whose name answers $seeds",
+  "search finds that two sides serve with the credulous rules only, from $size nodes whose name answers $seeds",
   ({ size, seeds }) => {
     const violationsWith = (rules: typeof CURRENT) =>
       search(initialState(size, seeds), { rules, depth: 4, only: /^(crash A|partition|start|recover)/ })
         .violations;
 
-    expect(violationsWith(RELEASE_0_4)).toHaveProperty(["two sides serve"]);
+    expect(violationsWith(CREDULOUS)).toHaveProperty(["two sides serve"]);
     expect(violationsWith(CURRENT)).toEqual({});
   },
 );
@@ -74,12 +74,12 @@ test.each([
     only: /^(partition|delete|crash|heal|restart .* with )/,
   },
 ] as const)(
-  "search finds that $violation with the rules of 0.3.0 only, when $incident",
+  "search finds that $violation with the hasty rules only, when $incident",
   ({ violation, size, seeds, ...limits }) => {
     const violationsWith = (rules: typeof CURRENT) =>
       search(initialState(size, seeds), { rules, ...limits }).violations;
 
-    expect(violationsWith(RELEASE_0_3)).toHaveProperty([violation]);
+    expect(violationsWith(HASTY)).toHaveProperty([violation]);
     expect(violationsWith(CURRENT)).toEqual({});
   },
 );

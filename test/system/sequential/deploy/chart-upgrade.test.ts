@@ -11,8 +11,8 @@ import { ControlPlane, type Helm } from "./control-plane.ts";
 const PROGRAMS = ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm", "helm3"];
 const HAS_PROGRAMS = (await Promise.all(PROGRAMS.map((name) => hasProgram(name, ["--help"])))).every(Boolean);
 const CHART = "cluster/deploy/chart";
-/** The commits of the last chart that lists an overridden variable twice, and of the later ones. */
-const RELEASES = { "0.7.0": "7cc8f319", "0.8.0": "57ea5df6", "0.9.0": "b4c7d314" };
+/** The commits of the last chart that lists an overridden variable twice, and of the previous release. */
+const RELEASES = { "0.7.0": "7cc8f319", "0.10.0": "382292f4" };
 const OVERRIDES = {
   RINGHOLD_JOIN: "seeds:7400",
   RINGHOLD_DATA: "/data/own",
@@ -53,15 +53,10 @@ describe.runIf(HAS_PROGRAMS)("helm upgrade", () => {
     return Object.fromEntries(entries.map((entry) => [entry.name, entry.value]));
   }
 
-  // Helm 4 cannot install the chart of 0.7.0 with an override.
   test.for([
-    ["0.7.0", "helm3", "helm3"],
-    ["0.7.0", "helm3", "helm"],
-    ["0.8.0", "helm3", "helm3"],
-    ["0.8.0", "helm3", "helm"],
-    ["0.8.0", "helm", "helm"],
-    ["0.9.0", "helm3", "helm3"],
-    ["0.9.0", "helm", "helm"],
+    ["0.10.0", "helm3", "helm3"],
+    ["0.10.0", "helm3", "helm"],
+    ["0.10.0", "helm", "helm"],
   ] as const)("keeps the overrides of chart %s, from %s to %s", async ([release, installer, helm]) => {
     const name = await install(installer, release);
 
@@ -73,8 +68,7 @@ describe.runIf(HAS_PROGRAMS)("helm upgrade", () => {
 
   test.for([
     ["helm3", "env.RINGHOLD_ZONE=west", { RINGHOLD_ZONE: "west" }],
-    ["helm", "redis.unordered=true", { ...OVERRIDES, RINGHOLD_REDIS_UNORDERED: "true" }],
-    ["helm", "env=null", { RINGHOLD_MEMORY: "1024mb" }],
+    ["helm", "image.tag=next", OVERRIDES],
   ] as const)(
     "stops %s at %s for a repeated variable, and names a step that works",
     async ([helm, values, expected]) => {

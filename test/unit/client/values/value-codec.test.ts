@@ -259,7 +259,7 @@ describe("encodeValue and decodeValue", () => {
     expect(roundTrip(error)).toStrictEqual(error);
   });
 
-  test("clients of the first release find an error's name, message and cause where they look for them", () => {
+  test("encodeValue stores an error's name, message and cause first", () => {
     const plain = encodeValue([new Error("a")], LIMIT).bytes;
     const more = encodeValue([Object.assign(new Error("a"), { code: "X" })], LIMIT).bytes;
 

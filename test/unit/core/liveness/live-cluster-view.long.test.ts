@@ -27,6 +27,28 @@ describe("LiveClusterView", () => {
     expect(answersAfter(PROTOCOL_MAX)).toEqual([true, true, []]);
   });
 
+  test("a restarted node accepts tags, and lists nobody as lacking, before a member's handshake", () => {
+    const cluster = MiniCluster.settled(hashes, ["a", "b", "c", "d"]);
+    const unheard = cluster.nodes.get("d")!;
+    cluster.kill("a");
+    unheard.isUp = false;
+    const { view } = cluster.start("a");
+    unheard.isUp = true;
+    cluster.runUntil(() => view.ring !== undefined && view.mayBeInSync(view.self));
+
+    const invalidation = {
+      kind: "invalidateUpTo",
+      tags: [1],
+      prefixes: [],
+      version: 0,
+      notAfter: 0,
+    } as const;
+
+    expect(cluster.answer(cluster.request("a", invalidation))).toMatchObject({ kind: "written" });
+    expect(view.isMember("d" as MemberId)).toBe(true);
+    expect([view.allSpeak(PROTOCOL_MAX), view.lacking(PROTOCOL_MAX)]).toEqual([false, []]);
+  });
+
   test("isFullRestart is false on a new member when all old members have left but still run", () => {
     const cluster = MiniCluster.settled(hashes, ["a"]);
     cluster.answer(cluster.set("a", "k", "kept"));

@@ -295,7 +295,7 @@ describe("MemberEvictionGuard and newcomers", () => {
 
 describe("a member that announced its shutdown", () => {
   const gone = (name: string, deadForMs: number) => dead(name, "", { isGone: true, deadForMs });
-  const evicted = (ring: Candidate[], isPrompt = true) => guardOf("a").decide(ring, 0, 0, isPrompt).evict;
+  const evicted = (ring: Candidate[]) => guardOf("a").decide(ring, 0).evict;
 
   test("is not evicted within the grace period while enough other members remain", () => {
     expect(evicted([alive("a"), alive("b"), gone("c", GRACE_MS - 1), alive("d")])).toEqual([]);
@@ -313,20 +313,19 @@ describe("a member that announced its shutdown", () => {
     const ring = [alive("a"), alive("b"), gone("c", MEMBERSHIP_DEFAULTS.leaseMs), alive("d")];
     guard.note({ id: id("x"), weight: 1, zone: "" }, 0, true);
 
-    expect(guard.decide(ring, GRACE_MS - 1, 0, true).evict).toEqual(["c"]);
-    expect(guard.decide(ring, GRACE_MS, 0, true).evict).toEqual([]);
+    expect(guard.decide(ring, GRACE_MS - 1).evict).toEqual(["c"]);
+    expect(guard.decide(ring, GRACE_MS).evict).toEqual([]);
   });
 
   test("is evicted at once when another member is leaving", () => {
     expect(evicted([alive("a"), alive("b", { isLeaving: true }), gone("c", 0)])).toEqual(["c"]);
   });
 
-  test("is evicted after one lease when writes depend on it, unless an older node is a member", () => {
+  test("is evicted after one lease when writes depend on it", () => {
     const { leaseMs } = MEMBERSHIP_DEFAULTS;
 
     expect(evicted([alive("a"), gone("b", leaseMs - 1)])).toEqual([]);
     expect(evicted([alive("a"), gone("b", leaseMs)])).toEqual(["b"]);
-    expect(evicted([alive("a"), gone("b", leaseMs)], false)).toEqual([]);
   });
 });
 

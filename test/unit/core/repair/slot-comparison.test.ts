@@ -40,8 +40,10 @@ function makePair(held: Sides<readonly Entry[]>, hashBits = 32): Pair {
 /** Runs anti-entropy. Returns what the copying node then holds, and the keys that it hands off. */
 function copy({ own, source }: Pair, { compares = true } = {}): { held: string[]; hinted: string[] } {
   const hinted = new Set<string>();
+  // The repair of a suspect key would find that the source has evicted it.
+  const parts = { ...own, suspect: (key: string) => own.store.discard(slotOfKey(key), key) };
   const job = new SlotCopyJob(
-    { ...own, load: () => "idle", lags: (_, key) => hinted.add(key), isDead: () => false, copied() {} },
+    { ...parts, load: () => "idle", lags: (_, key) => hinted.add(key), isDead: () => false, copied() {} },
     {
       ...{ kind: "antiEntropy", ringId: own.ring.id, slots: SLOTS, candidates: () => [source.view.self] },
       ...{ needed: () => 1, enough: () => 1, done() {} },

@@ -386,17 +386,14 @@ describe("An async write", () => {
     for (const member of ["a", "b", "c"]) expect(trio.entryIn(member, key)?.version).toBe(version(500));
   });
 
-  test.each(["cannot be asked", "lost its memory"] as const)(
-    "is not repeated when one replica knows it as overwritten and another %s",
-    (why) => {
-      const trio = replaced(why);
+  test("is not repeated when one replica knows it as overwritten and another cannot be asked", () => {
+    const trio = replaced("cannot be asked");
 
-      const id = trio.write("k", setTo("v"), { ...again, write });
-      trio.release("b");
-      trio.run(2_500);
+    const id = trio.write("k", setTo("v"), { ...again, write });
+    trio.release("b");
+    trio.run(2_500);
 
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
-      expect(trio.entryIn("a", "k")?.version).toBe(version(600));
-    },
-  );
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+    expect(trio.entryIn("a", "k")?.version).toBe(version(600));
+  });
 });

@@ -74,9 +74,9 @@ test("KeyScan.page lists each key once when any one replica lacks it", async () 
   const key = fc.tuple(fc.nat(4), fc.nat(999)).map(([tag, index]) => `{${tag}}${index}`);
   const entries = fc.array(fc.tuple(key, fc.constantFrom("", ...IDS)), { minLength: 60, maxLength: 150 });
   const some = fc.subarray(IDS, { maxLength: 1 });
-  const property = fc.asyncProperty(entries, some, some, async (pairs, dead, old) => {
+  const property = fc.asyncProperty(entries, some, async (pairs, dead) => {
     const keys = new Map(pairs);
-    const { scan } = scanOf(keys, dead, old);
+    const { scan } = scanOf(keys, dead);
     const listed: string[] = [];
 
     let cursor = 0;

@@ -277,7 +277,7 @@ describe("ClientLinks", () => {
 
   test("refuses requests, except pings, at a connection's in-flight limit", () => {
     const { clients, inputs, open } = setUp();
-    const link = open(["overloaded"]);
+    const link = open();
     for (let id = 0; id < CONNECTION_PENDING_MAX; id += 1_024)
       link.receive(...Array.from({ length: 1_024 }, (_, index) => get(id + index)));
     expect(link.sent).toEqual([]);
@@ -291,7 +291,7 @@ describe("ClientLinks", () => {
 
   test("enforces the in-flight limit even when all requests have the same ID", () => {
     const { inputs, open } = setUp();
-    const link = open(["overloaded"]);
+    const link = open();
 
     for (let sent = 0; sent < 3 * CONNECTION_PENDING_MAX; sent += 1_024)
       link.receive(...Array.from({ length: 1_024 }, () => get(1)));

@@ -112,13 +112,6 @@ async function converse(port: number, bytes: string): Promise<string> {
 }
 
 describe("servePages", () => {
-  test("leaves deprecated metrics out only on request", async () => {
-    const port = await listen({ pages: { metrics: ({ hasDeprecated }) => String(hasDeprecated) } });
-
-    expect((await ask(port, "/metrics")).body).toBe("true");
-    expect((await ask(port, "/metrics?deprecated=false")).body).toBe("false");
-  });
-
   test.each([
     ["/healthz", 200, "ok\n"],
     ["/readyz", 503, "not ready: starting\n"],
