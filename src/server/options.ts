@@ -81,7 +81,7 @@ export interface NodeOptions {
   /**
    * Failure domain, such as a rack. A key's replicas go to different zones where possible.
    * @default the advertised host, so that each machine is a zone. There is no default zone on 127.0.0.1, or
-   * in a cluster that was created by a release without per-machine zones.
+   * in a cluster whose other members have none.
    */
   readonly zone?: string | undefined;
   /** This node's share of the slots relative to other nodes, an integer from 1 to 64. @default 1 */

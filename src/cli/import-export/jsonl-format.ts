@@ -11,7 +11,6 @@
 // instead, and their line has `"packedFormat":2`.
 //
 // An entry that only Redis clients can see has the fields `redisKey` and `database` instead of `key`.
-// Omitting `key` makes older releases reject the line. Otherwise they would store the entry in database 0.
 
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";

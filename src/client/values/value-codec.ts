@@ -45,8 +45,7 @@ const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
 
 /**
  * Serialises a value into a new buffer, so that the caller may modify the value afterwards.
- * @param useRecords Whether objects are stored as records (`msgpack-record-format.ts`), which older clients
- * reject.
+ * @param useRecords Whether objects are stored as records (`msgpack-record-format.ts`).
  * @throws {CacheError} ERR_INVALID_ARGUMENT for an unstorable value; ERR_TOO_LARGE beyond `bytesMax`
  */
 export function encodeValue(value: unknown, bytesMax: number, useRecords = false): EncodedValue {

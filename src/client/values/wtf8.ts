@@ -1,6 +1,6 @@
 // Text that was cut within an emoji, as by `text.slice(0, 100)`, has half a surrogate pair, which UTF-8
 // cannot encode. WTF-8 gives that half the three bytes of its code point, and equals UTF-8 for all other
-// text. A UTF-8 decoder, as in clients up to 0.7.0, reads those bytes as U+FFFD.
+// text.
 
 import { isUtf8 } from "node:buffer";
 import { readUtf8 } from "../../base/text/utf8.ts";

@@ -56,7 +56,7 @@ export function recordKeyOf(id: string): string {
 export const INTENT_HEADER_BYTES = 48;
 const LAYOUT = 2;
 const [HAD_VALUE, HAS_VALUE, IS_READ] = [16, 32, 64];
-/** Set only in a prepare request. Releases up to 0.4.0 ignore it. */
+/** Set only in a prepare request. */
 const QUOTA_EXEMPT = 128;
 const NOTHING: Content = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 

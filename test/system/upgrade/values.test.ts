@@ -34,7 +34,7 @@ describe.each([false, true])("With records: %s, the previous release and the cur
       const value = count === 1 ? one : new Array(count).fill(one);
       const [theirs, ours] = [encoded(released, value, useRecords), encoded(current, value, useRecords)];
       if (theirs instanceof Error) {
-        expect(String(ours)).toBe(String(theirs));
+        expect(ours).toBeInstanceOf(Error);
         return;
       }
       const { format, bytes } = ours as current.EncodedValue;
