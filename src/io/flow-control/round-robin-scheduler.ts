@@ -1,13 +1,16 @@
 // Round-robin scheduling of work that could starve the event loop.
 //
 // In each turn of the loop, waiting steps run in FIFO order until a time budget is spent; the rest run in the
-// next turn. So a hundred heavy connections delay other clients no more than one does.
+// next turn. So a hundred heavy connections delay other clients no more than one does. The budget is as long as
+// the rest of the loop's turn took, so that a crowd of light connections leaves the heavy ones half the time.
 
 import { monotonicMs } from "../time/clock.ts";
 import { setImmediate, setTimeout } from "../time/real-timers.ts";
 
-/** The budget of one turn. A turn's own cost, a poll and a frame to each peer, is a tenth of it. */
+/** The least budget of one turn. A turn's own cost, a poll and a frame to each peer, is a tenth of it. */
 export const TURN_MS = 1;
+/** The budget after a longer turn, or a pause of the process. Clients retry a call that waits much longer. */
+const TURN_MS_MAX = 50;
 /** Time alone is no limit for steps whose work is done later, such as replies that come from other nodes. */
 const TURN_STEPS_MAX = 64;
 /** While only blocked steps wait, the scheduler looks again at this interval. */
@@ -22,12 +25,15 @@ export interface Step {
 export class RoundRobinScheduler {
   readonly nowMs: () => number;
   readonly #stepsMax: number;
+  readonly #turnMsMax: number;
   readonly #waiting = new Set<Step>();
   #isDue = false;
+  #scheduledMs = 0;
   #poll: NodeJS.Timeout | undefined;
 
-  constructor({ stepsMax = TURN_STEPS_MAX, nowMs = monotonicMs } = {}) {
+  constructor({ stepsMax = TURN_STEPS_MAX, turnMsMax = TURN_MS_MAX, nowMs = monotonicMs } = {}) {
     this.#stepsMax = stepsMax;
+    this.#turnMsMax = turnMsMax;
     this.nowMs = nowMs;
   }
 
@@ -44,19 +50,22 @@ export class RoundRobinScheduler {
   #schedule(): void {
     if (this.#isDue || this.#waiting.size === 0) return;
     this.#isDue = true;
+    this.#scheduledMs = this.nowMs();
     // When called from a `setImmediate` callback, this runs in the next event loop turn, not the current one.
     setImmediate(this.#onTurn);
   }
 
   readonly #onTurn = (): void => {
-    const endMs = this.nowMs() + TURN_MS;
+    const startMs = this.nowMs();
+    const budgetMs = Math.min(this.#turnMsMax, Math.max(TURN_MS, startMs - this.#scheduledMs));
+    const stepsMax = (this.#stepsMax * budgetMs) / TURN_MS;
     let steps = 0;
     // A step that queues itself again is added at the end of this set, so the others run first.
     for (const step of this.#waiting) {
       if (step.isBlocked?.() === true) continue;
       this.#waiting.delete(step);
       step.run();
-      if (++steps >= this.#stepsMax || this.nowMs() >= endMs) break;
+      if (++steps >= stepsMax || this.nowMs() >= startMs + budgetMs) break;
     }
     this.#isDue = false;
     if (steps > 0) this.#schedule();

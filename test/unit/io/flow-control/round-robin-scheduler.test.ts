@@ -19,7 +19,7 @@ function start() {
       if (repeats) turns.next(this);
     },
   });
-  return { turns, order, stepOf };
+  return { turns, order, stepOf, pass: (ms: number) => (nowMs += ms) };
 }
 
 describe("RoundRobinScheduler", () => {
@@ -35,6 +35,19 @@ describe("RoundRobinScheduler", () => {
 
     expect(seen).toEqual([0, 1, 2, 3]);
     expect(order).toEqual(["a", "b", "c"]);
+  });
+
+  test.each([
+    [20, 20],
+    [5_000, 50],
+  ])("after %i ms of other work, runs steps for %i ms", async (otherMs, ms) => {
+    const { turns, order, stepOf, pass } = start();
+
+    for (let index = 0; index < 100; index++) turns.next(stepOf("long", { ms: 1 }));
+    pass(otherMs);
+    await turn();
+
+    expect(order).toHaveLength(ms);
   });
 
   test("runs all steps in one turn when they are short", async () => {
