@@ -6,6 +6,7 @@
 
 import type { Now } from "../../../core/state-machine.ts";
 import type { ClientEffect } from "../contract/state-machine-types.ts";
+import { SHARE } from "../flow-control/congestion-window.ts";
 import type { NodeLink } from "../links/node-link.ts";
 import type { Call } from "./call.ts";
 
@@ -68,6 +69,12 @@ export class PublishOrder {
     this.#changed.add(channel);
   }
 
+  /** Records that a call leaves its link's queue, so that its followers are sent with it. */
+  dequeued(call: Call): void {
+    const channel = this.#channelOf(call);
+    if (channel !== undefined) this.#changed.add(channel);
+  }
+
   /** Sends the messages whose turn has come. Call it after each input. */
   flush(now: Now, out: ClientEffect[]): void {
     if (this.#changed.size === 0) return;
@@ -94,7 +101,7 @@ export class PublishOrder {
     for (; channel.sentCount < channel.calls.length; channel.sentCount++) {
       const call = channel.calls[channel.sentCount]!;
       if (call.isSettled || call.current?.link === link || now.monoMs >= call.deadlineMs) continue;
-      if (!hasTurn(call, link)) return;
+      if (!hasTurn(call, link, channel.sentCount)) return;
       channel.held.delete(call);
       this.#ports.send(call, link, now, out);
     }
@@ -105,11 +112,13 @@ export class PublishOrder {
   }
 }
 
-/** Queued calls take every free place in the window, so a follower that is older than they may exceed it. */
-function hasTurn(call: Call, link: NodeLink): boolean {
-  const bytes = link.load.weightOf(call.request);
-  const queued = link.load.queue.oldestSingle;
-  return queued === undefined
-    ? link.load.hasRoom(bytes)
-    : call.id < queued.id && link.load.hasRoomAside(bytes);
+/**
+ * Queued calls take every free place in the window. So a follower may exceed it if it is older than the queued
+ * single calls. Bulk calls are always older, and leave a channel one share.
+ */
+function hasTurn(call: Call, { load }: NodeLink, sentCount: number): boolean {
+  const bytes = load.weightOf(call.request);
+  const queued = load.queue.oldestSingle;
+  const mayExceed = queued === undefined ? sentCount < SHARE : call.id < queued.id;
+  return (mayExceed && load.hasRoomAside(bytes)) || (queued === undefined && load.hasRoom(bytes));
 }

@@ -60,6 +60,20 @@ test("publish sends a burst once and without a round trip for each message", () 
   expect(harness.nodes.flatMap(({ requests }) => requests).length).toBe(1_000);
 });
 
+test("publish delivers a burst within its timeout when bulk calls keep the node's window full", () => {
+  const harness = Harness.connected();
+  for (const node of harness.nodes) node.delayMs = 20;
+  const owner = harness.replicasOf("news")[0];
+  const keys = Array.from({ length: 30_000 }, (_, index) => `k${index}`);
+  for (const key of keys.filter((each) => harness.replicasOf(each)[0] === owner))
+    harness.call({ kind: "write", key, change: { type: "delete" } }, 20_000, "bulk");
+
+  const calls = Array.from({ length: 500 }, () => publish(harness, SMALL, 250));
+  harness.advance(300);
+
+  expect(calls.map((call) => harness.result(call))).toMatchObject(calls.map(() => ({ kind: "cleared" })));
+});
+
 test("publish sends a message when those before it were cancelled or timed out", () => {
   const harness = new Harness();
   const [cancelled, expired, last] = [1_000, 1, 1_000].map((timeoutMs) => publish(harness, SMALL, timeoutMs));
