@@ -79,7 +79,7 @@ describe("An overloaded cluster", () => {
   });
 
   test("answers late in a mutant whose clients shed only calls that would time out", { tags: "soak" }, () => {
-    const spy = vi.spyOn(LoadShedding.prototype, "sheds").mockReturnValue(false);
+    const spy = vi.spyOn(LoadShedding.prototype, "maybeShed").mockReturnValue(false);
     onTestFinished(() => spy.mockRestore());
 
     expect(atTwiceTheCapacity().medianMs).toBeGreaterThan(500);

@@ -32,7 +32,8 @@ export class QueuedCalls {
     this.maybeRestart(call, nowMs);
     if (!mayBeShed(call)) return undefined;
     // The caller of a claim would not try again, but query its database.
-    const isShed = this.#shedding.sheds(call, this.#calls.pending, nowMs) && call.request.kind !== "claim";
+    const isShed =
+      this.#shedding.maybeShed(call, this.#calls.pending, nowMs) && call.request.kind !== "claim";
     return isShed || isTooLate(call, link, nowMs) ? this.#refusal(call, link) : undefined;
   }
 
@@ -44,7 +45,7 @@ export class QueuedCalls {
   /** Starts the timeout of a patient call again, if it has only waited for this client's other calls. */
   maybeRestart(call: Call, nowMs: number): void {
     const { isPatient, startMs, timeoutMs, deadlineMs } = call;
-    if (!isPatient || this.#shedding.isOverloaded(nowMs)) return;
+    if (!isPatient || this.#shedding.stateAt(nowMs) !== "calm") return;
     const isQueued =
       call.phase === "queued" && call.attemptCount === 0 && call.queuedOn?.load.isMoving(nowMs);
     const fromMs = isQueued ? nowMs : this.#resumedMs;

@@ -34,8 +34,8 @@ class Queue {
         const backlog = this.#sinceMs.length - this.#head;
         const call = { queuedSinceMs: this.#sinceMs[this.#head++]!, timeoutMs } as QueuedCall;
         if (rareTimeoutMs !== undefined && this.#head % 100 === 0)
-          this.#shedding.sheds({ ...call, timeoutMs: rareTimeoutMs }, backlog, this.nowMs);
-        const isShed = this.#shedding.sheds(call, backlog, this.nowMs);
+          this.#shedding.maybeShed({ ...call, timeoutMs: rareTimeoutMs }, backlog, this.nowMs);
+        const isShed = this.#shedding.maybeShed(call, backlog, this.nowMs);
         if (isShed) [shed, lastShedMs] = [shed + 1, step];
         else served = Math.min(served + 1, waitsMs.push(this.nowMs - call.queuedSinceMs));
         const backMs = this.nowMs + (isShed ? pauseMs : 1);
@@ -47,7 +47,7 @@ class Queue {
   }
 }
 
-describe("LoadShedding.sheds", () => {
+describe("LoadShedding.maybeShed", () => {
   test.each([12, 20, 30])(
     "keeps the median wait short and the node busy at %i calls for every 10",
     (rate) => {
