@@ -43,6 +43,8 @@ import { type Counter, SingleWrites } from "./calls/single-writes.ts";
 import type { ClientDriver } from "./driver/client-driver.ts";
 import type { KeepPlan } from "./driver/client-settings.ts";
 import { BulkCalls, type EntryList, type ManyEntries } from "./features/bulk/bulk-calls.ts";
+import { BulkRunner } from "./features/bulk/bulk-concurrency.ts";
+import { scanKeys } from "./features/bulk/scatter-gather.ts";
 import { CollectionKey, type CollectionOptions } from "./features/collections/collection-key.ts";
 import { Hash } from "./features/collections/hash.ts";
 import { MemberSet } from "./features/collections/member-set.ts";
@@ -60,6 +62,7 @@ import { resolveCandidate, resolveLock } from "./features/locks/options.ts";
 import { startNearCache } from "./features/near/near-cache-setup.ts";
 import type { Transaction } from "./features/transactions/transaction.ts";
 import { transaction } from "./features/transactions/transaction-call.ts";
+import { OrderedCalls } from "./order/ordered-calls.ts";
 import type { Member } from "./values/collection-value.ts";
 import { encodeField, encodeValue } from "./values/value-codec.ts";
 
@@ -69,11 +72,13 @@ interface View {
   readonly keep: KeepPlan;
   readonly isNear: boolean;
   readonly stats: ClientStats;
+  readonly order: OrderedCalls;
   readonly shared: Shared;
 }
 
 interface Shared {
   readonly source: ReadThrough;
+  readonly bulk: BulkRunner;
   readonly locks: Locks;
   readonly transactions: PerKeyWaitQueues;
   /** This client's watches and subscriptions. Created by the first `watch` or `subscribe` call. */
@@ -130,18 +135,29 @@ export class Cache<V = unknown> {
     const { keep, near } = driver.options;
     this.#context = new CallContext(
       driver,
-      view ?? { prefix: "", keep, isNear: near !== undefined, stats: new ClientStats() },
+      view ?? {
+        prefix: "",
+        keep,
+        isNear: near !== undefined,
+        stats: new ClientStats(),
+        order: new OrderedCalls(driver, scanKeys),
+      },
     );
     Object.defineProperty(this, DEFAULT_TTL_MS, { value: this.#context.keep.ttlMs, configurable: true });
     if (this.#context.isNear) startNearCache(driver);
     this.#shared = view?.shared ?? {
-      source: new ReadThrough(driver, this.#context.stats),
+      source: new ReadThrough(this.#context),
+      bulk: new BulkRunner(driver, this.#context.order),
       locks: new Locks(driver),
       transactions: new PerKeyWaitQueues(),
     };
     this.#reads = new SingleReads(this.#context);
     this.#writes = new SingleWrites(this.#context);
-    this.#bulk = new BulkCalls(this.#context, this.#reads, this.#writes);
+    this.#bulk = new BulkCalls(this.#context, {
+      reads: this.#reads,
+      writes: this.#writes,
+      runner: this.#shared.bulk,
+    });
     this.#getOrSet = new GetOrSet(this.#context, this.#reads, this.#shared.source);
   }
 
@@ -266,8 +282,15 @@ export class Cache<V = unknown> {
     const keep = resolveKeep(given, this.#context.keep);
     const { near: isNear = this.#context.isNear } = given;
     if (typeof isNear !== "boolean") throw invalidArgument("near", "true or false", isNear);
-    const { stats } = this.#context;
-    return new Cache(this.#driver, { prefix: checkPrefix(name), keep, isNear, stats, shared: this.#shared });
+    const { stats, order } = this.#context;
+    return new Cache(this.#driver, {
+      prefix: checkPrefix(name),
+      keep,
+      isNear,
+      stats,
+      order,
+      shared: this.#shared,
+    });
   }
 
   /**
@@ -281,7 +304,11 @@ export class Cache<V = unknown> {
    */
   stats(): CacheStats {
     const { near, core } = this.#driver;
-    return this.#context.stats.snapshot(near?.stats, core.troubleCounts, core.queued);
+    return this.#context.stats.snapshot(
+      near?.stats,
+      core.troubleCounts,
+      core.queued + this.#context.order.waitingCount,
+    );
   }
 
   /**

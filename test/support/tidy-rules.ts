@@ -92,9 +92,10 @@ const CLIENT_ROWS: readonly (readonly string[])[] = [
   ["core/contract"],
   ["core/flow-control"],
   ["core/links"],
-  ["core/requests"],
+  ["core/order", "core/requests"],
   ["core"],
   ["driver"],
+  ["order"],
   ["calls"],
   ["bulk", "collections", "events", "loading", "locks", "near", "transactions"].map(
     (name) => `features/${name}`,

@@ -8,6 +8,7 @@ import { amended, closedError } from "../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
 import type { KeepPlan } from "../driver/client-settings.ts";
 import type { NearGetOptions } from "../driver/near-layer.ts";
+import type { OrderedCalls, OrderLimits } from "../order/ordered-calls.ts";
 import type { Decode } from "../values/value-codec.ts";
 import type { Caller } from "./acl-checks.ts";
 import { type CallOptions, checkKey, checkKeys, type ReadOptions } from "./arguments.ts";
@@ -23,17 +24,26 @@ export class CallContext {
   readonly isNear: boolean;
   /** The counters of the client, which its views share. */
   readonly stats: ClientStats;
+  /** Keeps the order of the calls of the client and all its views. */
+  readonly order: OrderedCalls;
   readonly decode: Decode;
 
   constructor(
     driver: ClientDriver,
-    { prefix, keep, isNear, stats }: Pick<CallContext, "prefix" | "keep" | "isNear" | "stats">,
+    {
+      prefix,
+      keep,
+      isNear,
+      stats,
+      order,
+    }: Pick<CallContext, "prefix" | "keep" | "isNear" | "stats" | "order">,
   ) {
     this.driver = driver;
     this.prefix = prefix;
     this.keep = keep;
     this.isNear = isNear;
     this.stats = stats;
+    this.order = order;
     this.decode = driver.options.decode;
   }
 
@@ -60,6 +70,11 @@ export class CallContext {
     return { deadlineMs: this.driver.nowMs() + this.timeoutOf(given), signal: given.signal };
   }
 
+  /** The limits of a call whose requests wait for their turn. */
+  orderLimits(given: CallOptions): OrderLimits {
+    return { timeoutMs: this.timeoutOf(given), signal: given.signal };
+  }
+
   timeoutOf({ timeout }: CallOptions): number {
     return timeout ?? this.driver.options.timeoutMs;
   }
@@ -78,13 +93,11 @@ export class CallContext {
     throw closedError(applied);
   }
 
-  /** Whether a `lazy` client has not connected yet. Throws ERR_UNAUTHORIZED if its secret was refused. */
-  isUnconnected(applied?: Applied): boolean {
-    const { options, core, isClosed } = this.driver;
-    if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;
-    const refusal = this.driver.firstConnection.refusal();
+  /** @throws {CacheError} ERR_UNAUTHORIZED if the nodes have refused a `lazy` client from the start */
+  checkAuthorized(applied?: Applied): void {
+    const { core, isClosed, firstConnection } = this.driver;
+    const refusal = core.view.ring !== undefined || isClosed ? undefined : firstConnection.refusal();
     if (refusal !== undefined) throw amended(refusal, { applied });
-    return true;
   }
 
   getOptions(wanted: Want, given: ReadOptions): NearGetOptions {
@@ -96,6 +109,7 @@ export class CallContext {
       read: given.read ?? options.read,
       readFrom: given.readFrom ?? options.readFrom,
       skipsNear: !this.isNear,
+      usesVersion: wanted === "entry",
     };
   }
 }

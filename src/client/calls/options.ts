@@ -74,8 +74,8 @@ export interface CacheOptions extends KeepOptions {
   readonly unref?: boolean | undefined;
   /**
    * Whether {@link connect} resolves immediately and connects in the background, so that a program can start
-   * while the cluster is down. The first calls wait for the first connection attempt. After that, until a
-   * node is reached, reads miss, writes fail, and `getOrSet` returns what its `load` function returns.
+   * while the cluster is down. Until a node is reached, calls fail as in any outage, and `getOrSet` returns
+   * what its `load` function returns.
    * @default false
    */
   readonly lazy?: boolean | undefined;

@@ -2,9 +2,8 @@
 // either, so the client reads the entry, replaces exactly that version, and retries on a conflict. This works
 // with nodes of every release and costs an extra read.
 
-import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { type Change, DELETE_IF_ABSENT, type ReadMode } from "../../core/messages/values.ts";
+import { type Change, DELETE_IF_ABSENT, deleteOf, type ReadMode } from "../../core/messages/values.ts";
 import {
   type Attributes,
   attributesOf,
@@ -15,7 +14,7 @@ import {
 } from "../../core/shared/entry-attributes.ts";
 import { bareValue, freshUntil } from "../../core/shared/entry-metadata.ts";
 import { sleep } from "../../io/time/real-timers.ts";
-import { amended } from "../driver/call-errors.ts";
+import { nothingWritten } from "../driver/call-errors.ts";
 import type { KeepPlan } from "../driver/client-settings.ts";
 import type { KeepOptions } from "./arguments.ts";
 import { checkTagCount } from "./keep-options.ts";
@@ -77,11 +76,6 @@ export async function take({ read, write }: ReadThenWritePorts): Promise<GetRepl
   }
 }
 
-/** Builds a write that deletes the entry only if it still has this version. */
-export function deleteOf(ifVersion: number): Put {
-  return { type: "put", value: undefined, format: 0, expiresAt: 0, condition: "version", ifVersion };
-}
-
 async function pauseAfter(round: number): Promise<void> {
   if (round >= ROUNDS_WITHOUT_BACKOFF) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** round));
 }
@@ -108,9 +102,4 @@ function changedAttributes(held: Attributes, { change, given, keep }: KeepingSet
     isPinned: given.pinned ?? (held.isPinned || keep.isPinned),
     isEvictedLast: given.evictLast ?? (held.isEvictedLast || keep.isEvictedLast),
   };
-}
-
-/** Rethrows the error of the read that precedes a write, marked `applied: "no"`: nothing was written. */
-function nothingWritten(error: unknown): never {
-  throw error instanceof CacheError ? amended(error, { applied: "no" }) : error;
 }

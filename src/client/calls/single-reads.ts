@@ -9,24 +9,14 @@ import {
   isPinned,
   tagsOf,
 } from "../../core/shared/entry-metadata.ts";
-import { unlessAborted } from "../../io/time/abort-signals.ts";
-import { sleep } from "../../io/time/real-timers.ts";
 import type { CallReply, GetOptions } from "../core/contract/state-machine-types.ts";
+import type { GetStep } from "../core/order/step.ts";
 import type { ClientDriver } from "../driver/client-driver.ts";
+import type { NearHit } from "../driver/near-layer.ts";
 import { SingleWaiter, ValueWaiter, type Waiter } from "../driver/waiters.ts";
-import { type CallOptions, checkOptions, OPTION_NAMES, type ReadOptions } from "./arguments.ts";
+import { checkOptions, OPTION_NAMES, type ReadOptions } from "./arguments.ts";
 import type { CallContext } from "./call-context.ts";
 import { described, rejecter } from "./failed-calls.ts";
-
-const NOT_FOUND: GetReply = Object.freeze({
-  kind: "got",
-  id: 0,
-  found: false,
-  format: 0,
-  value: new Uint8Array(0),
-  version: 0,
-  expiresAt: 0,
-});
 
 /** A value with its metadata. */
 export interface CacheEntry<T = unknown> {
@@ -109,45 +99,39 @@ export class SingleReads {
   ): void {
     const name = this.#context.fullKey(key);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
-    if (this.#driver.firstConnection.attempt !== undefined && !this.#driver.isClosed) {
-      const startMs = this.#driver.nowMs();
-      const read = (): void => {
-        const timeout = Math.max(1, this.#context.timeoutOf(given) - (this.#driver.nowMs() - startMs));
-        if (this.#driver.firstConnection.attempt !== undefined) waiter.settle(NOT_FOUND);
-        else this.#startRead(key, want, { ...given, timeout }, waiter, reject);
-      };
-      this.awaitFirstAttempt(given).then(read).catch(reject);
-      return;
-    }
+    this.#context.checkAuthorized();
     const isPlain = options === undefined && want === "value";
     const get = isPlain
       ? this.#plainGet
       : this.#context.getOptions(typeof want === "string" ? want : "value", given);
-    const near = this.isNear(get, given) ? this.#driver.near?.get(name) : undefined;
-    if (near !== undefined || this.#context.isUnconnected()) {
-      waiter.settle(near ?? NOT_FOUND);
+    const isNear = this.isNear(get, given);
+    const near = isNear ? this.nearEntry(name) : undefined;
+    if (near !== undefined) {
+      waiter.settle(near);
       return;
     }
     // The near cache holds whole values, so a read that may fill it selects nothing.
-    const part =
-      typeof want === "string" || this.isNear(get, given)
-        ? undefined
-        : ({ want: "value", select: want } as const);
-    if (given.signal === undefined && part === undefined) {
-      this.#driver.batchRead(name, get, this.#context.timeoutOf(given), waiter);
-    } else {
-      const reply = this.#driver.call(
-        { kind: "get", key: name, ...get, ...part },
-        this.#context.limits(given),
-      );
-      reply.then((got) => waiter.settle(got), reject);
-    }
+    const step: GetStep =
+      typeof want === "string" || isNear
+        ? { kind: "get", key: name, get, select: undefined }
+        : { kind: "get", key: name, get: { ...get, want: "value" }, select: want };
+    const { order } = this.#context;
+    if (given.signal === undefined) order.start(step, this.#context.timeoutOf(given), waiter);
+    else order.call(step, this.#context.orderLimits(given)).then((got) => waiter.settle(got), reject);
+  }
+
+  /** Returns the near cache's entry for a full key, unless an earlier call of this client may change it. */
+  nearEntry(name: string): NearHit | undefined {
+    const entry = this.#driver.near?.get(name);
+    return entry !== undefined && this.#context.order.mayServe(name, entry) ? entry : undefined;
   }
 
   /** Returns the value from the near cache; `undefined` on a miss. */
   #near(key: string): Promise<unknown> | undefined {
     try {
-      const value = this.#driver.near?.value(this.#context.prefix + key, this.#context.decode);
+      const { prefix, order, decode } = this.#context;
+      const name = prefix + key;
+      const value = order.mayServe(name) ? this.#driver.near?.value(name, decode) : undefined;
       if (value === undefined) return undefined;
       this.#context.stats.read(true);
       return Promise.resolve(value);
@@ -163,15 +147,6 @@ export class SingleReads {
     const driver = this.#driver;
     if (!this.#context.isNear || near === false || driver.isClosed) return false;
     return (read ?? driver.core.view.defaultRead) !== "quorum";
-  }
-
-  /** With option `lazy`: waits for the first background attempt to connect, within the call's timeout. */
-  async awaitFirstAttempt(given: CallOptions): Promise<void> {
-    const ended = new AbortController();
-    const timeout = sleep(this.#context.timeoutOf(given), ended.signal);
-    await unlessAborted(Promise.race([this.#driver.firstConnection.attempt, timeout]), given.signal).finally(
-      () => ended.abort(),
-    );
   }
 }
 

@@ -1,6 +1,4 @@
-// Request batching: consecutive reads by synchronous code are sent as one batch, and increments of one key
-// are merged (increment-coalescer.ts). Pending reads and increments are sent before any other call
-// starts, which preserves the order of calls.
+// Request batching: consecutive reads by synchronous code are sent as one batch.
 //
 // Requests leave the process at the end of the event loop's turn. So a read whose turn has used up much of
 // its timeout gets the whole of it again.
@@ -11,7 +9,6 @@ import { queueMicrotask, setImmediate } from "../../io/time/real-timers.ts";
 import type { ClientInput, GetOptions } from "../core/contract/state-machine-types.ts";
 import { GROUP_READS_MAX } from "../core/requests/read-group.ts";
 import type { CoreRunner } from "./core-runner.ts";
-import { IncrementCoalescer, type IncrementRequest, type StartCall } from "./increment-coalescer.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 import type { Waiter } from "./waiters.ts";
 
@@ -40,14 +37,11 @@ export type ClientGets = Extract<ClientInput, { kind: "gets" }>;
 export interface BatchesPorts {
   readonly runner: CoreRunner;
   readonly calls: PendingCalls;
-  /** Starts the single write into which several increments of one key were merged. */
-  readonly startWrite: StartCall;
 }
 
 export class Batches {
   readonly #runner: CoreRunner;
   readonly #calls: PendingCalls;
-  readonly #increments: IncrementCoalescer;
   #readBatch: ReadBatch | undefined;
   readonly #startedInTurn: StartedBatch[] = [];
   /** The earliest `blockedMs` among them. */
@@ -56,7 +50,6 @@ export class Batches {
   constructor(ports: BatchesPorts) {
     this.#runner = ports.runner;
     this.#calls = ports.calls;
-    this.#increments = new IncrementCoalescer(ports.startWrite);
   }
 
   /** Adds a read to the open batch. A batch that is full or has other options is sent and replaced first. */
@@ -73,19 +66,7 @@ export class Batches {
     queueMicrotask(this.flush);
   }
 
-  /** Queues an increment for merging. Sends any batched reads first, to keep the order of calls. */
-  addIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
-    if (this.#readBatch !== undefined) this.flush();
-    this.#increments.add(request, timeoutMs, caller);
-  }
-
-  /** Sends the pending increments now. Pending reads stay in their batch. */
-  flushWrites(): void {
-    this.#increments.flush();
-  }
-
   readonly flush = (): void => {
-    this.#increments.flush();
     const batch = this.#readBatch;
     if (batch === undefined) return;
     this.#readBatch = undefined;

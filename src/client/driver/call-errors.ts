@@ -36,6 +36,18 @@ export function amended(
     : new CacheError(code, message, options);
 }
 
+/** Returns the error as that of a write with this `applied`, or with `undefined` as that of a read. */
+export function withApplied(error: CacheError, applied: Applied | undefined): CacheError {
+  if (error.applied === applied) return error;
+  const { code, message, details, cause } = error;
+  return cacheErrorWithoutStack(code, message, { details, cause, ...(applied && { applied }) });
+}
+
+/** Rethrows the error of a request that precedes a write: nothing was written. */
+export function nothingWritten(error: unknown): never {
+  throw error instanceof CacheError ? withApplied(error, "no") : error;
+}
+
 /** @param applied The error's `applied` field for a write; omitted for a read. */
 export function closedError(applied?: Applied): CacheError {
   const message =

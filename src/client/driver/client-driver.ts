@@ -1,4 +1,4 @@
-// The entry point of every call of a client: passes the call through the near cache, and
+// The entry point of every request of a client: passes it through the near cache, and
 // starts it in the client's state machine (the core). Also closes the client. The files beside it run the
 // core, batch reads, deliver results and make the first connection.
 
@@ -28,7 +28,6 @@ import { Connections, type Dial } from "./connections.ts";
 import { CoreRunner, type InputGate } from "./core-runner.ts";
 import { connectError, FirstConnection } from "./first-connection.ts";
 import { InFlightWork } from "./in-flight-work.ts";
-import type { IncrementRequest } from "./increment-coalescer.ts";
 import { distancesFrom } from "./member-distance.ts";
 import type { NearLayer } from "./near-layer.ts";
 import { PendingCalls } from "./pending-calls.ts";
@@ -87,7 +86,7 @@ export class ClientDriver {
     });
     const calls = new PendingCalls(scheduler, firstConnection, options.isUnref);
     const runner = new CoreRunner(core, { connections, scheduler, calls, firstConnection });
-    const batches = new Batches({ runner, calls, startWrite: (...call) => this.startWithin(...call) });
+    const batches = new Batches({ runner, calls });
 
     this.options = options;
     this.hashes = hashes;
@@ -177,12 +176,14 @@ export class ClientDriver {
     if (ownNode === undefined || get.readFrom !== "nearest") return undefined;
     if (this.core.view.ring === undefined || scopeOf(get, this.core.view.defaultRead) !== "any")
       return undefined;
-    this.#batches.flushWrites();
     return this.core.recentWrites.includes(key, fastMonotonicMs()) ? undefined : ownNode.read(key, get.want);
   }
 
   /** Starts the reads of a bulk call. Returns the first call ID; 0 if the client is closed. */
-  startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
+  startGets(
+    gets: Pick<ClientGets, "keys" | "get" | "deadlineMs" | "isPatient">,
+    callers: readonly Waiter[],
+  ): number {
     this.#batches.flush();
     const { near } = this;
     const waiters =
@@ -194,15 +195,9 @@ export class ClientDriver {
     return 0;
   }
 
-  batchIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
-    this.#batches.addIncrement(request, timeoutMs, caller);
-  }
-
-  /** As {@link ClientDriver.start} with a deadline `timeoutMs` from now. */
-  startWithin(request: CallRequest, timeoutMs: number, caller: Waiter): void {
-    this.#batches.flush();
-    const now = readNow();
-    this.start(request, now.monoMs + timeoutMs, caller, now);
+  /** Fails a call that does not start. `caller` gets the error in the next turn of the event loop. */
+  refuse(caller: Waiter, refusal: CacheError): void {
+    this.#calls.refuse(caller, refusal);
   }
 
   /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */

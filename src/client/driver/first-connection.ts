@@ -22,7 +22,6 @@ export class FirstConnection {
   readonly #core: ClientCore;
   readonly #options: ResolvedClientOptions;
   readonly #ports: FirstConnectionPorts;
-  #attempt: Promise<void> | undefined;
   #hasWarned = false;
   #firstRingMs = Number.NEGATIVE_INFINITY;
   #onChange: (() => void) | undefined;
@@ -61,15 +60,7 @@ export class FirstConnection {
   }
 
   connectInBackground(): void {
-    this.#attempt = this.ready(this.#options.connectTimeoutMs).then(() => {
-      this.#attempt = undefined;
-      this.refusal();
-    });
-  }
-
-  /** With the option `lazy`, resolves when the first attempt to connect ends; `undefined` afterwards. */
-  get attempt(): Promise<void> | undefined {
-    return this.#attempt;
+    void this.ready(this.#options.connectTimeoutMs).then(() => this.refusal());
   }
 
   /**

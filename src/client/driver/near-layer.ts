@@ -19,6 +19,8 @@ export interface NearLayer {
 export interface NearGetOptions extends GetOptions {
   /** Set by a view without `near`: the result is not kept, and still removes an older value. */
   readonly skipsNear?: boolean;
+  /** False if the read wants the `entry` only for its expiry, or for the near cache. */
+  readonly usesVersion?: boolean;
 }
 
 export interface NearHit extends GetReply {

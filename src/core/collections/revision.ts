@@ -38,17 +38,34 @@ export function revisionOf(
       ? []
       : stepsBetween(kind, { before: new Records(kind, old), after: new Records(kind, next) });
   if (steps === undefined) return undefined;
+  const revision = revisionWith(kind, steps, { version: read.version, expiresAt: write.expiresAt });
+  return 2 * revision.members.length > next.length ? undefined : revision;
+}
+
+/** Returns the edit that removes and then puts members, if the collection has the version. */
+export function revisionOfMembers(
+  kind: CollectionKind,
+  { removed, put }: Readonly<Record<"removed" | "put", readonly MemberRecord[]>>,
+  entry: Pick<Entry, "version" | "expiresAt">,
+): CollectionEdit {
+  return revisionWith(kind, [...stepOf(kind, "remove", removed), ...stepOf(kind, "put", put)], entry);
+}
+
+function revisionWith(
+  kind: CollectionKind,
+  steps: readonly Step[],
+  { version, expiresAt }: Pick<Entry, "version" | "expiresAt">,
+): CollectionEdit {
   const members = packRecords(
     kind,
     steps.map(([operation, bytes]) => [Uint8Array.of(OPERATIONS.indexOf(operation)), bytes]),
   );
-  if (2 * members.length > next.length) return undefined;
   return {
     type: "edit",
     operation: "revise",
     members,
-    by: read.version,
-    ttlMs: write.expiresAt,
+    by: version,
+    ttlMs: expiresAt,
     metadata: undefined,
   };
 }

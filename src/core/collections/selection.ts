@@ -71,6 +71,16 @@ export function byMembers(members: readonly Uint8Array[]): Selection {
   return selectionOf("members", { operands: members.map((member) => [member, NO_PAYLOAD]) });
 }
 
+/** Like {@link byMembers}, for a reader that uses the member's rank. */
+export function byRankOf(member: Uint8Array): Selection {
+  return { ...byMembers([member]), start: 1 };
+}
+
+/** Whether the reader needs only the members that it names, and the collection's size. */
+export function isLookup({ type, start }: Selection): boolean {
+  return type === "members" && start === 0;
+}
+
 export function byRanks(start: number, stop: number, isReverse = false): Selection {
   return selectionOf("rank", { start, count: stop, isReverse });
 }

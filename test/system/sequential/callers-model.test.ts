@@ -45,7 +45,7 @@ class Model {
     this.counts.values++;
     if (this.#returned.has(value)) this.faults.push("two callers share an object");
     this.#returned.add(value);
-    // A load that bypasses the cache is shared with all later callers, so it may return an older value.
+    // A load that bypasses the cache does not see the deletes of other clients.
     const wasCacheUsed = cache.stats().loadsAlone === 0;
     if (value.number < deletedUpTo && wasCacheUsed) this.faults.push(`${key} is from before its delete`);
   }

@@ -195,7 +195,7 @@ export class CallTable {
 
   /** Starts a batch of reads, grouped by node. A read without a usable link becomes a separate call. */
   startReads(input: Extract<ClientInput, { kind: "gets" }>, now: Now, out: ClientEffect[]): void {
-    const { keys, get, deadlineMs, priority = "single" } = input;
+    const { keys, get, deadlineMs, priority = "single", isPatient } = input;
     const read = scopeOf(get, this.#view.defaultRead);
     const isOpen = now.monoMs < deadlineMs && !this.#isClosed;
     const isNearest = read === "any" && get.readFrom === "nearest";
@@ -209,7 +209,7 @@ export class CallTable {
       const hasRoom = link?.load.hasRoom(link.load.answerWeight(get)) === true;
       if (link === undefined || !hasRoom || this.pending >= this.#timing.pendingMax) {
         const request = { kind: "get", key, ...get } as const;
-        this.start({ kind: "call", callId, request, deadlineMs, priority, isPatient: false }, now, out);
+        this.start({ kind: "call", callId, request, deadlineMs, priority, isPatient }, now, out);
         continue;
       }
       this.#attempts.sendRead(link, { key, callId }, common, out);
@@ -241,7 +241,7 @@ export class CallTable {
     this.direct.extend(open, deadlineMs);
     for (const callId of open) {
       const call = this.#open.get(callId);
-      if (call !== undefined) call.deadlineMs = deadlineMs;
+      if (call !== undefined) call.deadlineMs = Math.max(call.deadlineMs, deadlineMs);
     }
   }
 

@@ -1,6 +1,7 @@
 // The calls of `Cache` on many keys. `cache.ts` documents them.
 
 import { isReservedKey } from "../../../base/keys/redis-key-encoding.ts";
+import type { GetReply } from "../../../core/messages/replies.ts";
 import { checkMany, listablePrefixes } from "../../calls/acl-checks.ts";
 import {
   type CallOptions,
@@ -22,11 +23,13 @@ import { described } from "../../calls/failed-calls.ts";
 import { invalidate } from "../../calls/invalidate.ts";
 import { resolveKeep } from "../../calls/keep-options.ts";
 import type { SingleReads } from "../../calls/single-reads.ts";
-import { DELETE, type SingleWrites } from "../../calls/single-writes.ts";
-import type { CallRequest } from "../../core/contract/state-machine-types.ts";
+import type { SingleWrites } from "../../calls/single-writes.ts";
+import type { GetOptions } from "../../core/contract/state-machine-types.ts";
+import { DELETE } from "../../core/order/value-draft.ts";
 import type { ClientDriver } from "../../driver/client-driver.ts";
 import { decodedValue } from "../../driver/waiters.ts";
-import type { BulkLimits } from "./bulk-concurrency.ts";
+import { DONE } from "../../order/ordered-call.ts";
+import type { BulkLimits, BulkRunner } from "./bulk-concurrency.ts";
 import { clearAll, readMany, writeMany } from "./bulk-operations.ts";
 import { scanKeys, sweepSlots } from "./scatter-gather.ts";
 
@@ -35,13 +38,21 @@ export type ManyEntries<V = unknown> = EntryList<V> | Readonly<Record<string, V>
 
 export type EntryList<V> = Iterable<readonly [string, V] | ManyEntry<V>>;
 
+export interface BulkCallsParts {
+  readonly reads: SingleReads;
+  readonly writes: SingleWrites;
+  readonly runner: BulkRunner;
+}
+
 export class BulkCalls {
+  readonly #runner: BulkRunner;
   readonly #context: CallContext;
   readonly #driver: ClientDriver;
   readonly #reads: SingleReads;
   readonly #writes: SingleWrites;
 
-  constructor(context: CallContext, reads: SingleReads, writes: SingleWrites) {
+  constructor(context: CallContext, { reads, writes, runner }: BulkCallsParts) {
+    this.#runner = runner;
     this.#context = context;
     this.#driver = context.driver;
     this.#reads = reads;
@@ -52,19 +63,34 @@ export class BulkCalls {
     const list = this.#context.fullKeys(keys);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
     if (this.#driver.isClosed) await this.#context.rejectClosed();
-    if (this.#driver.firstConnection.attempt !== undefined) await this.#reads.awaitFirstAttempt(given);
+    this.#context.checkAuthorized();
     checkMany(this.#context.caller(), "read", list);
-    if (this.#context.isUnconnected()) return list.map(() => undefined);
     const get = this.#context.getOptions("value", given);
-    const near = this.#reads.isNear(get, given) ? this.#driver.near : undefined;
-    const found = list.map((key) => near?.get(key) ?? this.#driver.readOwnReplica(key, get));
+    const isNear = this.#reads.isNear(get, given);
+    const found = list.map(
+      (key) => (isNear ? this.#reads.nearEntry(key) : undefined) ?? this.#readOwnReplica(key, get),
+    );
     const left = list.filter((_, index) => found[index] === undefined);
-    const read = left.length === 0 ? [] : await readMany(this.#driver, left, get, this.#limitsOf(given));
+    const read = left.length === 0 ? [] : await readMany(this.#runner, left, get, this.#limitsOf(given));
     let next = 0;
     const replies = found.map((reply) => reply ?? read[next++]!);
     const { stats } = this.#context;
     for (const { found } of replies) stats.read(found);
     return replies.map((reply) => decodedValue(reply, this.#context.decode) as T | undefined);
+  }
+
+  #readOwnReplica(key: string, get: GetOptions): GetReply | undefined {
+    const mayRead = get.readFrom === "nearest" && this.#context.order.mayServe(key);
+    return mayRead ? this.#driver.readOwnReplica(key, get) : undefined;
+  }
+
+  /** Waits for this client's earlier writes to keys with the prefix. Later ones do not wait for the listing. */
+  async #awaitWrites(prefix: string, given: CallOptions): Promise<void> {
+    await this.#context.order.call(
+      { kind: "list", prefix },
+      this.#context.orderLimits(given),
+      async () => DONE,
+    );
   }
 
   /** @param operation The call that lists the keys, for its error. */
@@ -76,6 +102,7 @@ export class BulkCalls {
       signal?.throwIfAborted();
       if (this.#driver.isClosed) await this.#context.rejectClosed();
       const timeoutMs = this.#context.timeoutOf(given);
+      await this.#awaitWrites(prefix, given);
       for (const part of listablePrefixes(this.#context.caller(), prefix)) {
         for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
           for (const key of page) {
@@ -94,16 +121,22 @@ export class BulkCalls {
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     given.signal?.throwIfAborted();
     if (this.#driver.isClosed) await this.#context.rejectClosed();
-    const limits = { ...this.#context.limits(given), isSubCall: true };
     let size = 0;
     if (this.#context.prefix !== "") {
       for await (const _ of this.keys(given, "size")) size++;
       return size;
     }
-    await sweepSlots(this.#driver, limits, async (route) => {
-      const reply = await this.#driver.call({ kind: "count", ...route }, limits);
-      if (reply.kind === "counted") size += reply.count;
-    });
+    await this.#context.order.call(
+      { kind: "list", prefix: "" },
+      this.#context.orderLimits(given),
+      async (limits) => {
+        await sweepSlots(this.#driver, limits, async (route) => {
+          const reply = await this.#driver.call({ kind: "count", ...route }, limits);
+          if (reply.kind === "counted") size += reply.count;
+        });
+        return DONE;
+      },
+    );
     return size;
   }
 
@@ -114,14 +147,11 @@ export class BulkCalls {
     if (this.#driver.isClosed) await this.#context.rejectClosed("no");
     const names = this.#context.fullKeys(list.map(({ key }) => key));
     checkMany(this.#context.caller(), "write", names);
-    // Send only the last value of a duplicate key: two writes could be reordered.
-    const requests = new Map<string, CallRequest>();
-    mapItems("entries", list, ({ value, ttl }, index) => {
-      const name = names[index]!;
+    const requests = mapItems("entries", list, ({ value, ttl }, index) => {
       const change = this.#writes.unconditional(value, resolveKeep({ ttl }, keep));
-      requests.set(name, this.#writes.writeRequest(name, change, given));
+      return this.#writes.writeRequest(names[index]!, change, given);
     });
-    await writeMany(this.#driver, [...requests.values()], this.#limitsOf(given));
+    await writeMany(this.#runner, requests, this.#limitsOf(given));
   }
 
   async deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<number> {
@@ -130,7 +160,7 @@ export class BulkCalls {
     if (this.#driver.isClosed) await this.#context.rejectClosed("no");
     checkMany(this.#context.caller(), "delete", list);
     const requests = list.map((key) => this.#writes.writeRequest(key, DELETE, given));
-    const replies = await writeMany(this.#driver, requests, this.#limitsOf(given));
+    const replies = await writeMany(this.#runner, requests, this.#limitsOf(given));
     return replies.filter((reply) => reply.kind === "written" && reply.outcome === true).length;
   }
 
@@ -138,15 +168,16 @@ export class BulkCalls {
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     given.signal?.throwIfAborted();
     if (this.#driver.isClosed) await this.#context.rejectClosed("no");
-    if (this.#context.prefix === "") {
-      await clearAll(this.#driver, this.#limitsOf(given));
-    } else {
-      await invalidate(
-        this.#driver,
-        { tags: [], prefixes: [this.#context.prefix] },
-        this.#context.limits(given),
-      );
-    }
+    const { prefix, order } = this.#context;
+    const bulk = this.#limitsOf(given);
+    await order.call({ kind: "clear", prefix }, this.#context.orderLimits(given), async (limits) => {
+      const timeoutMs = bulk.isTotalTimeout
+        ? Math.ceil(limits.deadlineMs - this.#driver.nowMs())
+        : bulk.timeoutMs;
+      if (prefix === "") await clearAll(this.#runner, { ...bulk, timeoutMs });
+      else await invalidate(this.#driver, { tags: [], prefixes: [prefix] }, limits);
+      return DONE;
+    });
   }
 
   #limitsOf({ timeout, signal }: CallOptions): BulkLimits {

@@ -1,21 +1,23 @@
-// Runs a bulk call as many single calls. It keeps a little fewer in flight than the links' windows hold,
-// which leaves room for the client's other calls. Calls start in groups, so that those for one node share a
-// frame.
+// Runs a bulk call as many single calls, which all take their place in the client's order at once. A client's
+// bulk calls together keep a little fewer in flight than the links' windows hold, which leaves room for its
+// other calls. Calls start in groups, so that those for one node share a frame.
 //
 // An explicit timeout covers the whole call. Otherwise an idle timeout applies: each success extends the
-// deadline of the calls in flight.
+// deadline of the calls in flight, and it does not run while they wait in a queue that moves.
 
 import { filledArray } from "../../../base/structures/filled-array.ts";
 import { allowManyListeners } from "../../../io/time/abort-signals.ts";
-import type { CallRequest, GetOptions } from "../../core/contract/state-machine-types.ts";
+import type { Step } from "../../core/order/step.ts";
 import type { ClientDriver } from "../../driver/client-driver.ts";
 import type { CallResult, Waiter } from "../../driver/waiters.ts";
+import type { OrderedCall, TimeLimit } from "../../order/ordered-call.ts";
+import type { OrderedCalls } from "../../order/ordered-calls.ts";
 
-/** The share of the windows that a bulk call fills. It must exceed a half, or they would not grow. */
+/** The share of the windows that bulk calls fill. It must exceed a half, or they would not grow. */
 const WINDOWS_SHARE = 3 / 4;
-/** A bulk call may have two groups in flight even while no link is up. */
+/** Bulk calls may have two groups in flight even while no link is up. */
 const GROUP_CALLS = 128;
-/** The time allowed per key in a bulk call without an explicit timeout. `TOTAL_MS_MAX` caps the total. */
+/** The time allowed per key of the client's bulk calls, without an explicit timeout. */
 const KEY_MS = 100;
 const TOTAL_MS_MAX = 600_000;
 
@@ -26,89 +28,82 @@ export interface BulkLimits {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Makes all calls and resolves to their results in order. A failed call yields its error as the result. */
-export function callMany(
-  driver: ClientDriver,
-  requests: readonly CallRequest[],
-  limits: BulkLimits,
-  callsMax?: number,
-): Promise<readonly CallResult[]> {
-  const start = (from: number, waiters: readonly BulkWaiter[], deadlineMs: number): void => {
-    for (const [index, waiter] of waiters.entries())
-      waiter.callId = driver.start(requests[from + index]!, deadlineMs, waiter);
-  };
-  const plan = { count: requests.length, start, callsMax, isAllOrNothing: false };
-  return runMany(driver, plan, limits);
-}
-
-/** Reads all keys and resolves to the replies in order. The first error cancels the rest and rejects. */
-export function getMany(
-  driver: ClientDriver,
-  keys: readonly string[],
-  get: GetOptions,
-  limits: BulkLimits,
-): Promise<readonly CallResult[]> {
-  const start = (from: number, waiters: readonly BulkWaiter[], deadlineMs: number): void => {
-    const slice = keys.slice(from, from + waiters.length);
-    const callId = driver.startGets({ keys: slice, get, deadlineMs }, waiters);
-    for (const [index, waiter] of waiters.entries()) waiter.callId = callId + index;
-  };
-  const plan = { count: keys.length, start, callsMax: undefined, isAllOrNothing: true };
-  return runMany(driver, plan, limits);
-}
-
-interface BulkPlan {
-  readonly count: number;
-  readonly isAllOrNothing: boolean;
+export interface BulkPlan extends BulkLimits {
+  /** Whether the first error cancels the other calls, and rejects. Otherwise it is that call's result. */
+  readonly isAllOrNothing?: boolean;
   /** A fixed limit on the calls in flight, which then start one by one. */
-  readonly callsMax: number | undefined;
-  /** Starts the calls from index `from` on, one per result callback in `waiters`, and sets each `callId`. */
-  readonly start: (from: number, waiters: readonly BulkWaiter[], deadlineMs: number) => void;
+  readonly callsMax?: number;
 }
 
-function runMany(driver: ClientDriver, plan: BulkPlan, limits: BulkLimits): Promise<readonly CallResult[]> {
-  const { signal } = limits;
-  if (signal?.aborted === true) return Promise.reject(signal.reason);
-  const release = driver.hold();
-  let many: BulkCall | undefined;
-  const onAbort = (): void => many?.fail(signal?.reason);
-  const result = new Promise<readonly CallResult[]>((resolve, reject) => {
-    many = new BulkCall(driver, plan, new BulkDeadline(limits, plan.count, driver.nowMs()), {
-      resolve,
-      reject,
+/** The bulk calls of one client. */
+export class BulkRunner {
+  readonly driver: ClientDriver;
+  readonly order: OrderedCalls;
+  /** The number of open bulk calls, and of their keys. */
+  readonly open = { calls: 0, keys: 0 };
+
+  constructor(driver: ClientDriver, order: OrderedCalls) {
+    this.driver = driver;
+    this.order = order;
+  }
+
+  /** Makes the calls, and resolves to their results in order. */
+  run(steps: readonly Step[], plan: BulkPlan): Promise<readonly CallResult[]> {
+    const { signal } = plan;
+    if (signal?.aborted === true) return Promise.reject(signal.reason);
+    const release = this.driver.hold();
+    this.open.calls++;
+    this.open.keys += steps.length;
+    let many: BulkCall | undefined;
+    const onAbort = (): void => many?.fail(signal?.reason);
+    const result = new Promise<readonly CallResult[]>((resolve, reject) => {
+      many = new BulkCall(this, steps, { plan, resolve, reject });
+      if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", onAbort, { once: true });
+      many.launch();
     });
-    if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", onAbort, { once: true });
-    many.launch();
-  });
-  return result.finally(() => {
-    signal?.removeEventListener("abort", onAbort);
-    release();
-  });
+    return result.finally(() => {
+      signal?.removeEventListener("abort", onAbort);
+      this.open.calls--;
+      this.open.keys -= steps.length;
+      release();
+    });
+  }
+
+  /** How many calls each bulk call may have in flight. It has at least one, whose timeout ends it. */
+  get share(): number {
+    const window = Math.max(2 * GROUP_CALLS, WINDOWS_SHARE * this.driver.core.windows);
+    return Math.ceil(window / this.open.calls);
+  }
 }
 
-interface BulkResolvers {
-  resolve(results: readonly CallResult[]): void;
-  reject(error: unknown): void;
-}
-
-class BulkDeadline {
-  readonly #limits: BulkLimits;
-  readonly #endMs: number;
+class BulkDeadline implements TimeLimit {
+  readonly startMs: number;
+  readonly timeoutMs: number;
+  readonly isIdleTimeout: boolean;
+  #endMs: number;
   /** When a call last succeeded; initially, when the bulk call started. */
   #successMs: number;
   /** The deadline that was last given to the bulk call's requests in flight. */
   #announcedMs: number;
 
-  constructor(limits: BulkLimits, count: number, nowMs: number) {
-    const { timeoutMs, isTotalTimeout } = limits;
-    this.#limits = limits;
-    this.#endMs = nowMs + (isTotalTimeout ? timeoutMs : Math.min(TOTAL_MS_MAX, timeoutMs + count * KEY_MS));
+  constructor({ timeoutMs, isTotalTimeout }: BulkLimits, nowMs: number) {
+    this.startMs = nowMs;
+    this.timeoutMs = timeoutMs;
+    this.isIdleTimeout = !isTotalTimeout;
+    this.#endMs = nowMs + timeoutMs;
     this.#successMs = nowMs;
     this.#announcedMs = this.deadlineMs;
   }
 
   get deadlineMs(): number {
-    return Math.min(this.#endMs, this.#successMs + this.#limits.timeoutMs);
+    return Math.min(this.#endMs, this.#successMs + this.timeoutMs);
+  }
+
+  /** With an idle timeout, allows the time for this many keys. */
+  allowFor(keyCount: number): void {
+    if (!this.isIdleTimeout) return;
+    const endMs = this.startMs + Math.min(TOTAL_MS_MAX, this.timeoutMs + keyCount * KEY_MS);
+    this.#endMs = Math.max(this.#endMs, endMs);
   }
 
   /**
@@ -117,20 +112,26 @@ class BulkDeadline {
    */
   succeeded(nowMs: number): boolean {
     this.#successMs = nowMs;
-    if (this.deadlineMs - this.#announcedMs < this.#limits.timeoutMs / 4) return false;
+    if (this.deadlineMs - this.#announcedMs < this.timeoutMs / 4) return false;
     this.#announcedMs = this.deadlineMs;
     return true;
   }
 }
 
+interface BulkCaller {
+  readonly plan: BulkPlan;
+  resolve(results: readonly CallResult[]): void;
+  reject(error: unknown): void;
+}
+
 class BulkCall {
-  readonly #driver: ClientDriver;
-  readonly #plan: BulkPlan;
-  readonly #time: BulkDeadline;
-  readonly #end: BulkResolvers;
+  readonly time: BulkDeadline;
+  readonly #runner: BulkRunner;
+  readonly #caller: BulkCaller;
+  readonly #calls: readonly OrderedCall[];
   readonly #results: CallResult[];
-  /** The result callbacks of the calls in flight. Those of finished calls are removed in batches. */
-  #waiters: BulkWaiter[] = [];
+  /** The calls that were launched. Those that have ended are removed in batches. */
+  #launched: OrderedCall[] = [];
   /** The most calls in flight, as of the last group. */
   #window = 0;
   #next = 0;
@@ -138,93 +139,92 @@ class BulkCall {
   #isLaunching = false;
   #isOver = false;
 
-  constructor(driver: ClientDriver, plan: BulkPlan, time: BulkDeadline, end: BulkResolvers) {
-    this.#driver = driver;
-    this.#plan = plan;
-    this.#time = time;
-    this.#end = end;
-    this.#results = filledArray<CallResult>(plan.count);
+  constructor(runner: BulkRunner, steps: readonly Step[], caller: BulkCaller) {
+    this.time = new BulkDeadline(caller.plan, runner.driver.nowMs());
+    this.#runner = runner;
+    this.#caller = caller;
+    this.#results = filledArray<CallResult>(steps.length);
+    this.#calls = steps.map((step, index) =>
+      runner.order.reserve(step, this.time, new BulkWaiter(this, index)),
+    );
   }
 
   launch(): void {
     // Prevent re-entry: a call that fails synchronously calls `launch` again from within the loop below.
     if (this.#isLaunching) return;
     this.#isLaunching = true;
-    const { count, start, callsMax } = this.#plan;
-    this.#window =
-      callsMax ?? Math.max(2 * GROUP_CALLS, Math.floor(WINDOWS_SHARE * this.#driver.core.windows));
+    const count = this.#calls.length;
+    this.#window = this.#caller.plan.callsMax ?? this.#runner.share;
+    this.time.allowFor(this.#runner.open.keys);
     while (!this.#isOver && this.#next < count && this.#hasRoom()) {
-      const from = this.#next;
-      this.#next = Math.min(count, from + this.#window - this.#inFlight());
-      const waiters: BulkWaiter[] = [];
-      for (let index = from; index < this.#next; index++) waiters.push(new BulkWaiter(this, index));
-      if (this.#waiters.length > 2 * this.#window) this.#waiters = this.#open();
-      this.#waiters.push(...waiters);
-      start(from, waiters, this.#time.deadlineMs);
-      // The bulk call may have failed inside `start`, before the new calls had IDs. Cancel those calls now.
-      if (this.#isOver) this.#cancel();
+      const group = this.#calls.slice(this.#next, this.#next + this.#window - this.#inFlight());
+      this.#next += group.length;
+      if (this.#launched.length > 2 * this.#window) this.#launched = this.#open();
+      this.#launched.push(...group);
+      this.#runner.order.launch(group);
     }
     this.#isLaunching = false;
     if (!this.#isOver && this.#settled === count) {
       this.#isOver = true;
-      this.#end.resolve(this.#results);
+      this.#caller.resolve(this.#results);
     }
   }
 
+  /** Calls that have started early for a later call of their key make this an estimate. */
   #inFlight(): number {
-    return this.#next - this.#settled;
+    return Math.max(0, this.#next - this.#settled);
   }
 
-  #open(): BulkWaiter[] {
-    return this.#waiters.filter(({ isSettled }) => !isSettled);
+  #open(): OrderedCall[] {
+    return this.#launched.filter(({ isSettled }) => !isSettled);
   }
 
   #hasRoom(): boolean {
-    return this.#inFlight() + (this.#plan.callsMax === undefined ? GROUP_CALLS : 1) <= this.#window;
+    const group = this.#caller.plan.callsMax === undefined ? Math.min(GROUP_CALLS, this.#window / 2) : 1;
+    return this.#inFlight() + group <= this.#window;
   }
 
-  settle(waiter: BulkWaiter, result: CallResult): void {
-    this.#results[waiter.index] = result;
+  settle(index: number, result: CallResult): void {
+    this.#results[index] = result;
     this.#settled += 1;
-    if (!(result instanceof Error) && this.#time.succeeded(this.#driver.nowMs()))
-      this.#driver.extend(this.#openIds(), this.#time.deadlineMs);
-    if (this.#plan.isAllOrNothing && result instanceof Error) this.fail(result);
+    if (!(result instanceof Error)) this.#succeeded();
+    if (this.#caller.plan.isAllOrNothing === true && result instanceof Error) this.fail(result);
     else if (this.#hasRoom()) this.launch();
   }
 
-  /** Cancels the calls in flight and rejects the bulk call. */
+  #succeeded(): void {
+    const { driver, order } = this.#runner;
+    const nowMs = driver.nowMs();
+    order.progressed(nowMs);
+    if (!this.time.succeeded(nowMs)) return;
+    const callIds = this.#open().map(({ callId }) => callId);
+    driver.extend(callIds, this.time.deadlineMs);
+  }
+
+  /** Cancels the calls and rejects the bulk call. */
   fail(error: unknown): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#cancel();
-    this.#end.reject(error);
-  }
-
-  #cancel(): void {
-    this.#driver.cancel(this.#openIds());
-  }
-
-  #openIds(): readonly number[] {
-    return this.#open().map(({ callId }) => callId);
+    this.#runner.order.cancel(this.#calls);
+    this.#caller.reject(error);
   }
 }
 
 class BulkWaiter implements Waiter {
   readonly priority = "bulk";
-  readonly isSubCall = true;
   readonly #many: BulkCall;
-  readonly index: number;
-  /** The ID of the call; 0 until the call has started. */
-  callId = 0;
-  isSettled = false;
+  readonly #index: number;
 
   constructor(many: BulkCall, index: number) {
     this.#many = many;
-    this.index = index;
+    this.#index = index;
+  }
+
+  get isPatient(): boolean {
+    return this.#many.time.isIdleTimeout;
   }
 
   settle(result: CallResult): void {
-    this.isSettled = true;
-    this.#many.settle(this, result);
+    this.#many.settle(this.#index, result);
   }
 }

@@ -2,7 +2,13 @@
 
 import { TRACED_COLLECTION_CALLS } from "../../../base/traced-calls.ts";
 import { type MemberRecord, scorePayload } from "../../../core/collections/collection-format.ts";
-import { boundOf, byRanks, type Selection, selectionOf } from "../../../core/collections/selection.ts";
+import {
+  boundOf,
+  byRankOf,
+  byRanks,
+  type Selection,
+  selectionOf,
+} from "../../../core/collections/selection.ts";
 import {
   checkOptions,
   invalidArgument,
@@ -81,7 +87,7 @@ export class SortedSet<M extends Member = string> {
   /** Returns a member's position, from 0 for the lowest score; `undefined` if the member is absent. */
   async rank(member: M, options?: RankOptions): Promise<number | undefined> {
     const { reverse, ...read } = checkOptions<RankOptions>(options, RANK_NAMES);
-    const { size, position: rank } = await this.#key.find(member, read);
+    const { size, position: rank } = await this.#key.read(byRankOf(encodeMember(member)), read);
     if (rank < 0) return undefined;
     return reverse ? size - 1 - rank : rank;
   }

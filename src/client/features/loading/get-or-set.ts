@@ -6,7 +6,7 @@ import type { CallContext } from "../../calls/call-context.ts";
 import { traceFailure } from "../../calls/diagnostics.ts";
 import { described, fromApplication } from "../../calls/failed-calls.ts";
 import type { SingleReads } from "../../calls/single-reads.ts";
-import type { GetOptions } from "../../core/contract/state-machine-types.ts";
+import type { NearGetOptions } from "../../driver/near-layer.ts";
 import type { LoadContext, LoadedValue, LoadPlan } from "./loader-types.ts";
 import { type LoadOptions, resolveLoad } from "./options.ts";
 import type { ReadThrough } from "./read-through.ts";
@@ -18,13 +18,13 @@ export class GetOrSet {
   readonly #reads: SingleReads;
   readonly #readThrough: ReadThrough;
   /** The default read options, computed once. */
-  readonly #entryGet: GetOptions;
+  readonly #entryGet: NearGetOptions;
 
   constructor(context: CallContext, reads: SingleReads, readThrough: ReadThrough) {
     this.#context = context;
     this.#reads = reads;
     this.#readThrough = readThrough;
-    this.#entryGet = context.getOptions("entry", {});
+    this.#entryGet = { ...context.getOptions("entry", {}), usesVersion: false };
   }
 
   async call<T>(key: string, load: Load<T>, options?: LoadOptions | Ttl): Promise<T> {
@@ -38,7 +38,7 @@ export class GetOrSet {
       const limits = {
         signal: given.signal,
         get: this.#entryGet,
-        isNear: this.#reads.isNear(this.#entryGet, given),
+        near: this.#reads.isNear(this.#entryGet, given) ? this.#reads.nearEntry(name) : undefined,
       };
       return (await this.#readThrough.get(plan, limits)) as T;
     } catch (error) {
@@ -48,7 +48,7 @@ export class GetOrSet {
 
   /** @param name The key with the view's prefix. */
   #planOf<T>({ key, name }: Record<"key" | "name", string>, load: Load<T>, given: LoadOptions): LoadPlan {
-    const { loadTimeoutMs, complete } = resolveLoad(given, this.#context.keep);
+    const { tags, loadTimeoutMs, complete } = resolveLoad(given, this.#context.keep);
     const run = async (context: LoadContext<unknown>): Promise<LoadedValue> => {
       let result: T;
       try {
@@ -71,6 +71,16 @@ export class GetOrSet {
     const timeoutMs = this.#context.timeoutOf(given);
     const onHit = (load as TracedLoader)[ON_HIT];
     const isPatient = given.timeout === undefined && !this.#context.driver.options.isTimeoutGiven;
-    return { key: name, timeoutMs, isPatient, loadTimeoutMs, load: run, onError, onHit, waitUntil };
+    return {
+      key: name,
+      tags: tags.map((tag) => this.#context.driver.hashes.hash32(tag)),
+      timeoutMs,
+      isPatient,
+      loadTimeoutMs,
+      load: run,
+      onError,
+      onHit,
+      waitUntil,
+    };
   }
 }

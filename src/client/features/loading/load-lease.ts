@@ -4,7 +4,7 @@
 import { CacheError } from "../../../base/errors.ts";
 import type { ClaimRequest } from "../../../core/messages/requests.ts";
 import type { Claimed } from "../../core/contract/state-machine-types.ts";
-import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
+import type { ClaimPlan, LoaderPorts, LoadPlan } from "./loader-types.ts";
 
 /** How long a caller without a `loadTimeout` waits for another caller's load. */
 const WAIT_LIMIT_MS = 30_000;
@@ -30,15 +30,15 @@ export function waitLimitOf({ loadTimeoutMs }: LoadPlan): number {
 /** Asks a node for a key's value, or else the right to load it. A `CacheError` is returned, not thrown. */
 export async function claimOnce(
   ports: LoaderPorts,
-  { key, timeoutMs, isPatient }: Pick<LoadPlan, "key" | "timeoutMs" | "isPatient">,
+  plan: ClaimPlan,
   { isEarly, waitMs }: Pick<ClaimRequest, "isEarly" | "waitMs">,
 ): Promise<Claimed | CacheError> {
   try {
     // The node may hold the request for `waitMs` while another client loads the key, so extend the timeout.
+    const { key, timeoutMs } = plan;
     return (await ports.call(
       { kind: "claim", key, isEarly, waitMs },
-      timeoutMs + waitMs,
-      isPatient,
+      { ...plan, timeoutMs: timeoutMs + waitMs },
     )) as Claimed;
   } catch (error) {
     if (error instanceof CacheError) return error;
@@ -74,7 +74,7 @@ export async function claimUntilDecided(
     onAsking();
     const claimed = await claimOnce(
       ports,
-      { key: plan.key, timeoutMs, isPatient: plan.isPatient === true },
+      { key: plan.key, tags: plan.tags, timeoutMs, isPatient: plan.isPatient === true },
       { isEarly: isTakeover, waitMs: isTakeover ? 1 : waitMs },
     );
     if (claimed instanceof CacheError || claimed.status !== "taken" || claimed.found) return claimed;

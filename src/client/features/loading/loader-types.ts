@@ -35,6 +35,8 @@ export interface LoadedValue {
 
 export interface LoadPlan {
   readonly key: string;
+  /** The hashes of the tags that the call gives its value. The load may add others. */
+  readonly tags?: readonly number[] | undefined;
   /** How long to wait for the cache to answer a request. After that, `load` runs without the cache. */
   readonly timeoutMs: number;
   /** Whether the timeout is the default one, which starts again while the call waits behind a burst. */
@@ -57,6 +59,8 @@ export interface LoadPlan {
   confirm?(): Promise<Copy | undefined>;
 }
 
+export type ClaimPlan = Pick<LoadPlan, "key" | "tags" | "timeoutMs" | "isPatient">;
+
 export interface Storable {
   readonly value: Uint8Array;
   readonly format: ValueFormat;
@@ -71,8 +75,8 @@ export interface Encoded {
 }
 
 export interface LoaderPorts {
-  /** Sends a request. `timeoutMs` defaults to the client's timeout. */
-  call(request: CallRequest, timeoutMs?: number, isPatient?: boolean): Promise<CallReply>;
+  /** Sends a claim with its plan, or a write with the client's timeout. */
+  call(request: CallRequest, plan?: ClaimPlan): Promise<CallReply>;
   /** Gives up the right to load a key, even under overload. Never rejects. */
   release(request: Extract<CallRequest, { kind: "release" }>): Promise<void>;
   /** Whether the node at this address stores a copy of the key. */

@@ -47,6 +47,7 @@ export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
     throw invalidArgument("waitUntil", "a function", given.waitUntil);
   const emptyMs = given.emptyFor === undefined ? 0 : checkPeriod("emptyFor", given.emptyFor);
   return {
+    tags: keep.tags,
     loadTimeoutMs: given.loadTimeout === undefined ? 0 : checkDuration("loadTimeout", given.loadTimeout),
     complete: (result: unknown) => completeLoaded(result, keep, emptyMs),
   };

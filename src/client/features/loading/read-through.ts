@@ -18,13 +18,17 @@ import {
 } from "../../../core/shared/entry-metadata.ts";
 import { unlessAborted } from "../../../io/time/abort-signals.ts";
 import { clearTimeout, setTimeout } from "../../../io/time/real-timers.ts";
+import type { CallContext } from "../../calls/call-context.ts";
 import type { ClientStats } from "../../calls/client-stats.ts";
 import { traceFailure } from "../../calls/diagnostics.ts";
 import { encodeKept, type Origin } from "../../calls/encode-with-metadata.ts";
-import type { CallReply, GetOptions } from "../../core/contract/state-machine-types.ts";
+import type { CallReply, CallRequest, GetOptions } from "../../core/contract/state-machine-types.ts";
+import type { Step } from "../../core/order/step.ts";
 import { closedError } from "../../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../../driver/client-driver.ts";
+import type { NearHit } from "../../driver/near-layer.ts";
 import { type Scheduling, SingleWaiter } from "../../driver/waiters.ts";
+import type { OrderedCalls } from "../../order/ordered-calls.ts";
 import type { Decode } from "../../values/value-codec.ts";
 import { Loader } from "./loader.ts";
 import type { Copy, Encoded, LoadedValue, LoadPlan } from "./loader-types.ts";
@@ -33,8 +37,8 @@ import { ReplicaOutages } from "./replica-outages.ts";
 interface ReadLimits {
   readonly signal: AbortSignal | undefined;
   readonly get: GetOptions;
-  /** Whether the near cache may answer. */
-  readonly isNear: boolean;
+  /** The near cache's entry, if it may answer. */
+  readonly near: NearHit | undefined;
 }
 
 /** The number of entries in the table of recently seen expiry times, which is used to predict misses. */
@@ -42,7 +46,7 @@ const EXPIRY_TABLE_SIZE = 4_096;
 
 const ignore = (): void => {};
 /** The end of a load goes first, because other clients wait for it. Its own caller does not. */
-const URGENT: Scheduling = Object.freeze({ priority: "urgent", isPatient: true });
+const URGENT: Scheduling = Object.freeze({ priority: "urgent", isPatient: true, isSubCall: true });
 const SUB_CALL = Object.freeze({ isSubCall: true });
 /** Error codes that mean the cache did not answer within the caller's timeout. */
 const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
@@ -50,6 +54,7 @@ const NOTHING: Copy = () => undefined;
 
 export class ReadThrough {
   readonly #driver: ClientDriver;
+  readonly #order: OrderedCalls;
   readonly #loader: Loader;
   readonly #outages: ReplicaOutages;
   /** When each key's last read value expires, by key hash. Past that time, `getOrSet` skips the read. */
@@ -57,16 +62,13 @@ export class ReadThrough {
   readonly #stats: ClientStats;
   readonly #decode: Decode;
 
-  constructor(driver: ClientDriver, stats: ClientStats) {
+  constructor({ driver, stats, order }: CallContext) {
+    this.#order = order;
     this.#driver = driver;
     this.#decode = driver.options.decode;
     this.#stats = stats;
-    const limits = (timeoutMs = driver.options.timeoutMs, scheduling = URGENT): CallLimits => ({
-      deadlineMs: driver.nowMs() + timeoutMs,
-      priority: scheduling.priority,
-      isPatient: scheduling.isPatient,
-      isSubCall: true,
-    });
+    const urgent = { ...URGENT, timeoutMs: driver.options.timeoutMs };
+    const limits = (): CallLimits => ({ ...URGENT, deadlineMs: driver.nowMs() + driver.options.timeoutMs });
     const closing = new AbortController();
     this.#outages = new ReplicaOutages({
       nowMs: () => driver.nowMs(),
@@ -94,12 +96,13 @@ export class ReadThrough {
       },
     });
     this.#loader = new Loader({
-      call: async (request, timeoutMs, isPatient) => {
+      call: async (request, plan) => {
         const askedMs = driver.nowMs();
-        const scheduling = request.kind === "claim" ? { isPatient } : URGENT;
-        const reply = await driver.call(request, limits(timeoutMs, scheduling)).catch((error: unknown) => {
+        const { timeoutMs, isPatient } = plan ?? urgent;
+        const own = plan === undefined ? urgent : { timeoutMs, isPatient, isSubCall: true };
+        const reply = await order.call(stepOf(request, plan?.tags ?? []), own).catch((error: unknown) => {
           // A node that refuses a claim at once still serves hits.
-          if (request.kind === "claim" && isOutage(error) && driver.nowMs() - askedMs >= timeoutMs! / 2)
+          if (request.kind === "claim" && isOutage(error) && driver.nowMs() - askedMs >= timeoutMs / 2)
             void this.#outages.suspect(request.key);
           if (request.kind === "write") traceFailure({ operation: "store", key: request.key }, error);
           throw error;
@@ -122,6 +125,7 @@ export class ReadThrough {
       stats,
       inFlight: driver.inFlight,
     });
+    order.onWrite = (write) => this.#loader.onWrite(write);
     driver.beforeClose(async () => {
       closing.abort(closedError());
       await driver.inFlight.drain();
@@ -129,12 +133,11 @@ export class ReadThrough {
     });
   }
 
-  async get(plan: LoadPlan, { signal, get, isNear }: ReadLimits): Promise<unknown> {
+  async get(plan: LoadPlan, { signal, get, near }: ReadLimits): Promise<unknown> {
     signal?.throwIfAborted();
     const { key } = plan;
     const { options, core, inFlight } = this.#driver;
     const isQuorum = (options.read ?? core.view.defaultRead) === "quorum";
-    const near = isNear ? this.#driver.near?.get(key) : undefined;
     const read = () => this.#readValue(plan, get);
     inFlight.begin();
     try {
@@ -219,7 +222,8 @@ export class ReadThrough {
   async #read({ key, timeoutMs }: LoadPlan, get: GetOptions): Promise<GetReply | CacheError> {
     try {
       const reply = await new Promise<CallReply>((resolve, reject) => {
-        this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, SUB_CALL));
+        const step = { kind: "get", key, get, select: undefined } as const;
+        this.#order.start(step, timeoutMs, new SingleWaiter(resolve, reject, SUB_CALL));
       });
       this.#recordExpiry(key, reply as GetReply);
       this.#outages.answered(key);
@@ -236,6 +240,13 @@ export class ReadThrough {
     const leftMs = freshUntil(reply) - this.#driver.wallMs();
     return leftMs < -Math.log(Math.random()) * loadMsOf(reply.value);
   }
+}
+
+/** A claim that waits at the node follows one that did not, and must not hold up the key's writes. */
+function stepOf(request: CallRequest, tags: readonly number[]): Step {
+  if (request.kind === "write") return request;
+  const isOrdered = request.kind === "claim" && request.waitMs === 0;
+  return isOrdered ? { kind: "claim", key: request.key, tags, request } : { kind: "unordered", request };
 }
 
 /** Whether a key's replicas have not answered. Without any reachable node, calls fail at once anyway. */

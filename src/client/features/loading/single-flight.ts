@@ -63,7 +63,7 @@ export class SingleFlight {
 
   /** Makes all callers but the first retry on their own. Used when the load is outdated or too slow. */
   dismissOthers(): void {
-    this.#detach();
+    this.detach();
     for (const caller of this.#callers) {
       if (caller.plan === this.plan) continue;
       this.#callers.delete(caller);
@@ -74,18 +74,19 @@ export class SingleFlight {
 
   #maybeAbort(reason: unknown): void {
     if (this.#callers.size > 0) return;
-    this.#detach();
+    this.detach();
     this.abort.abort(reason);
   }
 
   #end(): readonly Caller[] {
-    this.#detach();
+    this.detach();
     const callers = [...this.#callers];
     this.#callers.clear();
     return callers;
   }
 
-  #detach(): void {
+  /** Lets no further caller join. */
+  detach(): void {
     this.#onDetached?.();
     this.#onDetached = undefined;
   }

@@ -30,6 +30,8 @@ export class Locks {
   readonly #queues = new PerKeyWaitQueues();
   /** The calls that are waiting for, holding or releasing a lock. */
   readonly #calls = new Set<LockCall>();
+  /** The latest call of each key that is releasing its lock. */
+  readonly #releasing = new Map<string, LockCall>();
 
   constructor(driver: ClientDriver) {
     this.#driver = driver;
@@ -73,12 +75,17 @@ export class Locks {
       call.onPhase((phase) => {
         signal?.removeEventListener("abort", leave);
         if (phase === "lost" || phase === "over") this.#calls.delete(call);
+        if (phase === "leaving") this.#releasing.set(plan.key, call);
+        else if (this.#releasing.get(plan.key) === call) this.#releasing.delete(plan.key);
         if (phase === "held") resolve(new Lock(name, call));
         else if (phase === "over" && call.machine.token === 0) reject(this.#refusal(plan, call.machine));
       });
       if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", leave);
-      if (waitMs === 0) call.start();
-      else this.#startInTurn(call, plan);
+      const start = (): void => (waitMs === 0 ? call.start() : this.#startInTurn(call, plan));
+      // A release that this client has begun takes effect first.
+      const releasing = this.#releasing.get(plan.key);
+      if (releasing === undefined) start();
+      else releasing.onPhase(() => call.machine.isLeft || start());
     });
   }
 

@@ -6,8 +6,11 @@ import type { CallContext } from "../../calls/call-context.ts";
 import { resolveKeep } from "../../calls/keep-options.ts";
 import type { PerKeyWaitQueues } from "../../calls/per-key-wait-queues.ts";
 import type { SingleWrites } from "../../calls/single-writes.ts";
-import type { CallRequest } from "../../core/contract/state-machine-types.ts";
+import type { CallReply } from "../../core/contract/state-machine-types.ts";
+import type { WriteStep } from "../../core/order/step.ts";
+import type { CallLimits } from "../../driver/client-driver.ts";
 import { outcomeIn } from "../../driver/waiters.ts";
+import type { OrderedCalls, OrderLimits } from "../../order/ordered-calls.ts";
 import { type RunPorts, runTransaction } from "./run-transaction.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -27,24 +30,44 @@ export async function transaction<T>(
   const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
   if (driver.isClosed) await context.rejectClosed("no");
   const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
-  const call = (request: CallRequest) =>
-    driver.call(request, {
-      ...context.limits(given),
-      isSubCall: true,
-      priority: request.kind === "write" ? "urgent" : "single",
-    });
+  const limits = { ...context.orderLimits(given), isSubCall: true };
   const ports: RunPorts = {
     nameOf: (key) => context.fullKey(key),
     callOf: (key) => context.callOf("transaction", key, undefined),
-    read: (key) => call({ kind: "get", key, ...read }) as Promise<GetReply>,
+    read: (key) => context.order.call({ kind: "get", key, get: read }, limits) as Promise<GetReply>,
     decode: context.decode,
     setChange: (value, keep) => writes.unconditional(value, resolveKeep(keep, context.keep)),
     incrementChange: (by, keep) => writes.incrementChange(by, keep),
     wallMs: driver.wallMs,
-    commit: async (record, items) =>
-      outcomeIn(await call(writes.writeRequest(record, { type: "commit", items }, {}))) === true,
+    commit: async (record, items) => {
+      const request = writes.writeRequest(record, { type: "commit", items }, {});
+      const steps = items.map(
+        ({ key, ...put }): WriteStep => ({ kind: "write", key, change: { type: "put", ...put } }),
+      );
+      const commit = (own: CallLimits) => driver.call(request, { ...own, priority: "urgent" });
+      return outcomeIn(await inAllTurns(steps, { order: context.order, limits }, commit)) === true;
+    },
     bytesMax: () => driver.core.view.valueBytesMax,
     queues,
   };
   return driver.inFlight.track(runTransaction(ports, run, given.signal));
+}
+
+/** Runs the task once each of the steps has its turn. They keep it until the task ends. */
+function inAllTurns(
+  steps: readonly WriteStep[],
+  { order, limits }: { readonly order: OrderedCalls; readonly limits: OrderLimits },
+  task: (limits: CallLimits) => Promise<CallReply>,
+): Promise<CallReply> {
+  let waitingCount = steps.length;
+  const ended: Promise<CallReply> = new Promise((resolve, reject) => {
+    const onTurn = async (own: CallLimits): Promise<CallReply> => {
+      if (--waitingCount === 0) task(own).then(resolve, reject);
+      // The first turn can come before `ended` is assigned.
+      await undefined;
+      return ended;
+    };
+    for (const step of steps) order.call(step, limits, onTurn).catch(reject);
+  });
+  return ended;
 }

@@ -32,14 +32,25 @@ test("lock.release ends before most of the 20,000 sets that its client started e
   await Promise.all(sets);
 });
 
-test("get ends before most of a setMany of 20,000 entries that its client started earlier", async () => {
+test("get returns the last entry of an earlier setMany of 20,000 before most of the others are stored", async () => {
   await using cache = await connect(node.url, PATIENT);
+  await using other = await connect(node.url, PATIENT);
 
   const bulk = cache.setMany(times(20_000, (index) => [`bulk:${index}`, index]));
   const last = await cache.get("bulk:19999");
 
-  expect(last).toBeUndefined();
+  expect(last).toBe(19_999);
+  expect(await other.has("bulk:19998")).toBe(false);
   await bulk;
+});
+
+test("getMany succeeds when its client makes 500 of them at once, and so does a single get", async () => {
+  await using cache = await connect(node.url, PATIENT);
+
+  const bulks = times(500, (call) => cache.getMany(times(300, (index) => `many:${call}:${index}`)));
+
+  expect(await cache.get("single")).toBeUndefined();
+  expect((await Promise.all(bulks)).flat()).toHaveLength(150_000);
 });
 
 test("getOrSet stores all of 5,000 rows that it loads at once, and a new client then loads none", async () => {

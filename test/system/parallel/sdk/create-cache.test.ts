@@ -184,12 +184,11 @@ describe.for(["RINGHOLD_URL", "RINGHOLD_JOIN"])("With %s, createCache", (variabl
     const [own, other] = (await findFreePorts(2)).map((port) => `127.0.0.1:${port}`);
     const seeds = variable === "RINGHOLD_URL" ? other! : `${own},${other}`;
     const OPTIONS = JSON.stringify({ connectTimeout: 100, node: { readyTimeout: 100 } });
+    // The machine's own node answers, but has no ring.
+    const code = variable === "RINGHOLD_URL" ? "ERR_UNREACHABLE" : "ERR_NO_QUORUM";
     const app = await new Application(context).repl({ [variable]: seeds, OPTIONS });
 
-    expect([await app.run('cache.get("key")'), await app.run('cache.set("key", 1)')]).toEqual([
-      undefined,
-      "ERR_UNREACHABLE",
-    ]);
+    expect([await app.run('cache.get("key")'), await app.run('cache.set("key", 1)')]).toEqual([code, code]);
     expect(app.output).toContain("RingholdWarning: Cannot connect to the cluster");
     const node = await startNode({ listen: other, join: seeds });
     context.onTestFinished(() => node.stop());

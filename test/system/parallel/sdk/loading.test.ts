@@ -211,12 +211,12 @@ describe("A view", () => {
   });
 });
 
-test("a lazy client resolves without a node: reads miss, writes fail at once, and getOrSet loads", async () => {
+test("a lazy client resolves without a node: reads and writes fail, and getOrSet loads", async () => {
   const cache = await connect(`ringhold://${await closedAddress()}`, { lazy: true, timeout: 100 });
 
-  const found = [await cache.get("k"), await cache.getMany(["k"]), await cache.getOrSet("k", async () => 5)];
-
-  expect(found).toEqual([undefined, [undefined], 5]);
+  await expect(cache.has("k")).rejects.toMatchObject({ code: "ERR_UNREACHABLE" });
+  await expect(cache.getMany(["k"])).rejects.toMatchObject({ code: "ERR_UNREACHABLE" });
+  expect(await cache.getOrSet("k", async () => 5)).toBe(5);
   await expect(cache.set("k", 1)).rejects.toMatchObject({ code: "ERR_UNREACHABLE", applied: "no" });
   await cache.close();
 });

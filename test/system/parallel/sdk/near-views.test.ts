@@ -40,15 +40,14 @@ test("view with near: false sees another client's write at once, and keeps nothi
   expect(cache.stats().near).toMatchObject({ hits: 0, entries: 0 });
 });
 
-test("view with near: true keeps no read that overlaps a write from before the view", async () => {
+test("view with near: true returns the value of an unawaited write from before the view", async () => {
   const cache = open();
   await cache.set("early:1", 1);
 
   const write = cache.set("early:1", 2);
   const view = cache.view("early:", { near: true });
-  await Promise.all([view.get("1"), write]);
 
-  expect(cache.stats().near.entries).toBe(0);
+  expect(await Promise.all([view.get("1"), write])).toEqual([2, true]);
   expect(await view.get("1")).toBe(2);
 });
 

@@ -15,7 +15,7 @@ async function acceptedBy(refuses: (kind: string, version: number | undefined) =
     return { kind: "written", id: 0, outcome: version === 0 ? ++offered : true };
   };
   const limits = { deadlineMs: 1_000, signal: undefined };
-  await invalidate({ call, hashes, hold: () => () => {} }, { tags: [], prefixes: ["a:"] }, limits);
+  await invalidate({ call, hashes }, { tags: [], prefixes: ["a:"] }, limits);
   return accepted;
 }
 

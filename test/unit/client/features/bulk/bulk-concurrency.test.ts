@@ -4,9 +4,12 @@
 import { expect, test } from "vitest";
 import { CacheError } from "../../../../../src/base/errors.ts";
 import type { CallRequest } from "../../../../../src/client/core/contract/state-machine-types.ts";
+import type { WriteStep } from "../../../../../src/client/core/order/step.ts";
 import type { ClientDriver } from "../../../../../src/client/driver/client-driver.ts";
 import type { Waiter } from "../../../../../src/client/driver/waiters.ts";
+import { BulkRunner } from "../../../../../src/client/features/bulk/bulk-concurrency.ts";
 import { readMany, writeMany } from "../../../../../src/client/features/bulk/bulk-operations.ts";
+import { OrderedCalls } from "../../../../../src/client/order/ordered-calls.ts";
 
 interface Open {
   readonly waiter: Waiter;
@@ -30,6 +33,13 @@ class SlowDriver
 
   nowMs(): number {
     return this.#timeMs;
+  }
+
+  beforeClose() {}
+
+  get runner() {
+    const driver = this as unknown as ClientDriver;
+    return new BulkRunner(driver, new OrderedCalls(driver, async function* () {}));
   }
 
   hold(): () => void {
@@ -90,10 +100,10 @@ class SlowDriver
 }
 
 const COUNT = 5_000;
-const WRITES: readonly CallRequest[] = Array.from({ length: COUNT }, (_, index) => ({
+const WRITES: readonly WriteStep[] = Array.from({ length: COUNT }, (_, index) => ({
   kind: "write",
   key: `k${index}`,
-  change: { type: "delete" },
+  change: { type: "touch", ttlMs: 0 },
 }));
 const KEYS = WRITES.map((_, index) => `k${index}`);
 function limits(timeoutMs: number, isTotalTimeout: boolean) {
@@ -101,7 +111,7 @@ function limits(timeoutMs: number, isTotalTimeout: boolean) {
 }
 
 function write(driver: SlowDriver, isTotalTimeout: boolean): Promise<unknown> {
-  return writeMany(driver as unknown as ClientDriver, WRITES, limits(1_000, isTotalTimeout));
+  return writeMany(driver.runner, WRITES, limits(1_000, isTotalTimeout));
 }
 
 test("calls on many keys take as long as they get on, where nobody has set their time", async () => {
@@ -109,9 +119,7 @@ test("calls on many keys take as long as they get on, where nobody has set their
   const reading = new SlowDriver(500);
 
   const written = await writing.run(write(writing, false));
-  const read = await reading.run(
-    readMany(reading as unknown as ClientDriver, KEYS, { want: "value" }, limits(1_000, false)),
-  );
+  const read = await reading.run(readMany(reading.runner, KEYS, { want: "value" }, limits(1_000, false)));
 
   expect(written.end).toHaveLength(COUNT);
   expect(read.end).toHaveLength(COUNT);
@@ -148,11 +156,23 @@ test("calls on many keys that hardly get on end all the same", async () => {
   const driver = new SlowDriver(2);
   const few = WRITES.slice(0, 20);
 
-  const { end, ms } = await driver.run(
-    writeMany(driver as unknown as ClientDriver, few, limits(1_000, false)),
-  );
+  const { end, ms } = await driver.run(writeMany(driver.runner, few, limits(1_000, false)));
 
   // The limit is the 1 s timeout plus 100 ms for each of the 20 keys.
   expect(end).toMatchObject({ code: "ERR_TIMEOUT" });
   expect(ms).toBeLessThanOrEqual(3_050);
+});
+
+test("writeMany succeeds when 100 of them share a node that answers 4,000 calls a second", async () => {
+  const driver = new SlowDriver(4_000);
+  const { runner } = driver;
+  const chunks = Array.from({ length: 100 }, (_, chunk) =>
+    WRITES.slice(0, 200).map((write) => ({ ...write, key: `${chunk}:${write.key}` })),
+  );
+
+  const { end } = await driver.run(
+    Promise.all(chunks.map((chunk) => writeMany(runner, chunk, limits(1_000, false)))),
+  );
+
+  expect(end).toHaveLength(100);
 });

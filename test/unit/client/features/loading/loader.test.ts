@@ -106,9 +106,9 @@ describe("Loader", () => {
     deletion = deferred();
     stats = new ClientStats();
     loader = new Loader({
-      async call(request, timeoutMs): Promise<CallReply> {
+      async call(request, plan): Promise<CallReply> {
         calls.push(request);
-        if (request.kind === "claim") timeouts.push(timeoutMs);
+        if (request.kind === "claim") timeouts.push(plan?.timeoutMs);
         if (request.kind === "write" && request.change.type === "put" && request.change.value === undefined)
           await deletion.promise;
         if (request.kind === "write") return { kind: "written", id: 0, outcome: isKept };

@@ -1,0 +1,148 @@
+// Applies the waiting calls of one collection to a copy of the members that they name. One revision then
+// stands for all of them, and succeeds only if the collection still has the version that was read.
+
+import { Collection } from "../../../core/collections/collection.ts";
+import {
+  COLLECTION_MEMBERS_MAX,
+  type CollectionKind,
+  collectionKindOf,
+  headerOf,
+  type MemberRecord,
+  NO_PAYLOAD,
+  RecordReader,
+  withHeader,
+} from "../../../core/collections/collection-format.ts";
+import { revisionOfMembers } from "../../../core/collections/revision.ts";
+import {
+  byMembers,
+  isLookup,
+  packSelected,
+  packSelection,
+  parseSelected,
+  parseSelection,
+} from "../../../core/collections/selection.ts";
+import type { GetReply } from "../../../core/messages/replies.ts";
+import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../../core/messages/values.ts";
+import { bareValue, freshUntil } from "../../../core/shared/entry-metadata.ts";
+import { applyEdit } from "../../../core/write/collection-edits.ts";
+import type { CallReply } from "../contract/state-machine-types.ts";
+import { type GetStep, type Step, tagsIn, usesVersion } from "./step.ts";
+import type { Draft } from "./value-draft.ts";
+
+/** The node checks the limits of the revision. */
+const LIMITS = Object.freeze({ bytesMax: Number.POSITIVE_INFINITY, membersMax: COLLECTION_MEMBERS_MAX });
+
+export class CollectionDraft implements Draft {
+  readonly tags: readonly number[];
+  readonly #base: GetReply;
+  readonly #wallMs: number;
+  /** The members that were read. */
+  readonly #known: Collection;
+  readonly #unknownCount: number;
+  readonly #edited: Uint8Array[] = [];
+
+  private constructor(
+    base: GetReply,
+    known: Collection,
+    { size, wallMs }: Record<"size" | "wallMs", number>,
+  ) {
+    this.tags = tagsIn(base);
+    this.#base = base;
+    this.#wallMs = wallMs;
+    this.#known = known;
+    this.#unknownCount = size - known.size;
+    known.removeExpired(wallMs);
+  }
+
+  /** @param base The whole collection, or what {@link selectionFor} selects. */
+  static open(base: GetReply, wallMs: number): CollectionDraft | undefined {
+    const value = bareValue(base);
+    const selected = parseSelected(value);
+    const known = selected?.found ?? Collection.open(value);
+    return known && new CollectionDraft(base, known, { size: selected?.size ?? known.size, wallMs });
+  }
+
+  /** The number of members that were not read. */
+  get unknownCount(): number {
+    return this.#unknownCount;
+  }
+
+  apply(step: Step): CallReply | undefined {
+    // An empty collection is deleted, and the next one gets another TTL and other tags.
+    if (this.#known.size + this.#unknownCount === 0) return undefined;
+    if (step.kind === "get") return this.#read(step);
+    return step.kind === "write" && step.change.type === "edit" ? this.#edit(step.change) : undefined;
+  }
+
+  #read(step: GetStep): GetReply | undefined {
+    if (usesVersion(step) || (this.#unknownCount > 0 && needsAllMembers(step))) return undefined;
+    const format = VALUE_FORMAT.msgpack;
+    if (step.get.want === "exists") return this.#base;
+    if (step.select === undefined)
+      return { ...this.#base, format, value: this.#known.encode().value!.slice() };
+    const [selection] = parseSelection(this.#known.kind, step.select) ?? [];
+    if (selection === undefined) return undefined;
+    const value = packSelected(this.#known, selection, this.#wallMs);
+    const header = headerOf({ format, value })!; // it was just encoded
+    withHeader(value, { ...header, count: header.count + this.#unknownCount });
+    return { ...this.#base, format, value };
+  }
+
+  #edit(edit: CollectionEdit): CallReply | undefined {
+    if (kindOf(edit.members) !== this.#known.kind) return undefined;
+    const outcome = applyEdit(this.#known, edit, LIMITS);
+    if (typeof outcome === "object") return undefined;
+    if (outcome !== false) this.#edited.push(...membersIn(edit.members));
+    return { kind: "written", id: 0, outcome };
+  }
+
+  change(): Change | undefined {
+    if (this.#edited.length === 0) return undefined;
+    const known = this.#known;
+    const removed: MemberRecord[] = [];
+    const ranks = new Set<number>();
+    for (const member of this.#edited) {
+      const rank = known.rankOf(member);
+      if (rank < 0) removed.push([member, NO_PAYLOAD]);
+      else ranks.add(rank);
+    }
+    const put = [...ranks]
+      .sort((a, b) => a - b)
+      .map((rank): MemberRecord => [known.member(rank), known.payload(rank)]);
+    const { version } = this.#base;
+    return revisionOfMembers(known.kind, { removed, put }, { version, expiresAt: freshUntil(this.#base) });
+  }
+}
+
+/** The selection of all members that the calls name; `undefined` if no call edits a collection. */
+export function selectionFor(steps: readonly Step[], wallMs: number): Uint8Array | undefined {
+  const members: Uint8Array[] = [];
+  let kind: CollectionKind | undefined;
+  for (const step of steps) {
+    if (step.kind === "write" && step.change.type === "edit") {
+      kind ??= kindOf(step.change.members);
+      members.push(...membersIn(step.change.members));
+    } else if (step.kind === "get" && step.select !== undefined && !needsAllMembers(step)) {
+      // The first record of a selection has its type.
+      members.push(...membersIn(step.select).slice(1));
+    }
+  }
+  return kind && packSelection(kind, byMembers(members), wallMs);
+}
+
+/** Whether the call is a read that depends on members which it does not name. */
+export function needsAllMembers(step: Step): boolean {
+  if (step.kind !== "get" || step.get.want === "exists") return false;
+  const kind = step.select && kindOf(step.select);
+  const [selection] = (kind && parseSelection(kind, step.select!)) ?? []; // only a selection has a kind
+  return selection === undefined || !isLookup(selection);
+}
+
+function kindOf(value: Uint8Array): CollectionKind | undefined {
+  return collectionKindOf({ format: VALUE_FORMAT.msgpack, value });
+}
+
+function membersIn(records: Uint8Array): Uint8Array[] {
+  const reader = new RecordReader(records);
+  return Array.from(reader.starts() ?? [], (start) => reader.member(start));
+}

@@ -1,0 +1,85 @@
+// Picks the waiting calls that a write takes along, and connects their combined write to the cluster.
+
+import { mayUseKey } from "../../base/connection/acl-grants.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { CallReply } from "../core/contract/state-machine-types.ts";
+import type { EntryTags } from "../core/order/call-order.ts";
+import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
+import { combine, isCombinable } from "./combined-write.ts";
+import type { OrderedCall } from "./ordered-call.ts";
+
+/** The most calls in one write, which bounds the work of a single step. The next write takes the others. */
+const GROUP_CALLS_MAX = 4_096;
+
+export interface Group {
+  /** The write, and the calls behind it. */
+  readonly calls: readonly OrderedCall[];
+  /** Resolves to the replies of the first calls. With none, they must run one by one. */
+  run(): Promise<readonly CallReply[]>;
+}
+
+export interface GroupPorts {
+  readonly driver: ClientDriver;
+  isClear(call: OrderedCall, entryTags: EntryTags): boolean;
+  deadlineOf(call: OrderedCall): number;
+}
+
+/** Returns `undefined` if the call runs by itself. */
+export function groupBehind(
+  first: OrderedCall,
+  { driver, isClear, deadlineOf }: GroupPorts,
+): Group | undefined {
+  const { step } = first;
+  if ((step.kind !== "write" && step.kind !== "take") || !mayJoin(first)) return undefined;
+  const { key, write } = step;
+  // A node must see each call that it may forbid.
+  const { grants } = driver;
+  if (
+    grants !== undefined &&
+    !(["read", "write", "delete"] as const).every((what) => mayUseKey(grants, what, key))
+  )
+    return undefined;
+  const calls = [first];
+  for (
+    let next = first.ticket.after;
+    next?.isWanted === true && calls.length < GROUP_CALLS_MAX;
+    next = next.after
+  ) {
+    const { call } = next;
+    if (!mayJoin(call) || ("write" in call.step && call.step.write !== write)) break;
+    calls.push(call);
+  }
+  if (calls.length === 1) return undefined;
+
+  // A call whose time is up fails by itself, and the write goes on for the others.
+  const limits = (): CallLimits => ({
+    deadlineMs: calls.reduce((latestMs, call) => Math.max(latestMs, deadlineOf(call)), 0),
+    isSubCall: true,
+    priority: calls.every(({ priority }) => priority === "bulk") ? "bulk" : "single",
+    isPatient: calls.every(({ isPatient }) => isPatient === true),
+  });
+  const isAsync = (write ?? driver.core.view.defaultWrite) === "async";
+  const read = {
+    kind: "get",
+    key,
+    want: "entry",
+    read: isAsync ? "one" : "quorum",
+    skipsNear: true,
+  } as const;
+  const combination = combine(
+    calls.map((call) => call.step),
+    {
+      isClear: (index, entryTags) => isClear(calls[index]!, entryTags),
+      read: (select) => driver.call({ ...read, ...(select && { select }) }, limits()) as Promise<GetReply>,
+      write: (change) => driver.call({ kind: "write", key, change, write }, limits()),
+      wallMs: driver.wallMs,
+    },
+  );
+  if (combination === undefined) return undefined;
+  calls.length = combination.count;
+  return { calls, run: combination.run };
+}
+
+function mayJoin({ step, task, mustRunAlone }: OrderedCall): boolean {
+  return !mustRunAlone && isCombinable(step) && (task === undefined || step.kind === "take");
+}

@@ -1,0 +1,89 @@
+// One call between the moment that it is made and its result (`ordered-calls.ts`).
+
+import { assert } from "../../base/assert.ts";
+import type { CallRequest, Priority } from "../core/contract/state-machine-types.ts";
+import { Ticket } from "../core/order/call-order.ts";
+import { type Step, subjectOf } from "../core/order/step.ts";
+import type { CallLimits } from "../driver/client-driver.ts";
+import type { CallResult, Waiter } from "../driver/waiters.ts";
+
+/** The time that a call has. The calls of one bulk call share this object, whose deadline moves. */
+export interface TimeLimit {
+  /** When the call was made. */
+  readonly startMs: number;
+  readonly timeoutMs: number;
+  readonly deadlineMs: number;
+  /** Whether the timeout is the default one, which does not run while a bulk call that it waits for moves. */
+  readonly isIdleTimeout: boolean;
+}
+
+/** Makes the requests of a call that needs several. The call keeps its turn until the promise settles. */
+export type Task = (limits: CallLimits) => Promise<CallResult>;
+
+/** The result of a task that has none. */
+export const DONE: CallResult = Object.freeze({ kind: "cleared", id: 0 });
+
+type OnResult = (call: OrderedCall, result: CallResult, address: string | undefined) => void;
+
+/**
+ * A call is `waiting` for its turn, `checking` its entry against earlier removals, `sent` by itself, or
+ * `combined` with others in one write.
+ */
+export type Phase = "waiting" | "checking" | "sent" | "combined";
+
+export class OrderedCall implements Waiter {
+  /** The call was made before `close`, so its requests may start during it. */
+  readonly isSubCall = true;
+  readonly step: Step;
+  readonly ticket: Ticket<OrderedCall>;
+  readonly caller: Waiter;
+  readonly #onResult: OnResult;
+  phase: Phase = "waiting";
+  /** Whether the caller has its result, or has cancelled the call. */
+  isSettled = false;
+  /** Whether a combined write has failed for a reason that may not be this call's. */
+  mustRunAlone = false;
+  /** Whether its entry has been cleared of what a failed removal left. */
+  isRepaired = false;
+  /** The ID of its last request; 0 if it has none, or that is in a batch of reads. */
+  callId = 0;
+  /** `undefined` while the call has not waited, so that its timeout starts with its request. */
+  limit: TimeLimit | undefined;
+  task: Task | undefined;
+  /** While `checking`: the invalidations that were open when it began. */
+  suspects: readonly Ticket<OrderedCall>[] | undefined;
+
+  constructor(step: Step, caller: Waiter, onResult: OnResult) {
+    this.step = step;
+    this.ticket = new Ticket<OrderedCall>(subjectOf(step), this);
+    this.caller = caller;
+    this.#onResult = onResult;
+  }
+
+  get priority(): Priority | undefined {
+    return this.caller.priority;
+  }
+
+  get isPatient(): boolean | undefined {
+    return this.caller.isPatient;
+  }
+
+  get isWrite(): boolean {
+    const { access } = this.ticket;
+    return access !== "read" && access !== "list";
+  }
+
+  /** The request of a call that has no task. */
+  get request(): CallRequest {
+    const { step } = this;
+    if (step.kind === "write") return step;
+    if ("request" in step) return step.request;
+    assert(step.kind === "get", "a call without a task to be a request");
+    return { kind: "get", key: step.key, ...step.get, ...(step.select && { select: step.select }) };
+  }
+
+  /** Receives the result of the call's request. */
+  settle(result: CallResult, address?: string): void {
+    this.#onResult(this, result, address);
+  }
+}
