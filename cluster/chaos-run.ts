@@ -138,8 +138,6 @@ interface Kind {
   readonly nodes: number;
   /** Whether all nodes keep working during this fault, so that none may be declared dead. */
   readonly isHealthy?: boolean;
-  /** Whether the node's links stay open, but delay some messages by far more than 10 ms. */
-  readonly delaysLinks?: boolean;
   begin(tools: Tools, nodes: readonly number[]): Promise<void>;
   end(tools: Tools, nodes: readonly number[]): Promise<void>;
 }
@@ -248,7 +246,6 @@ const KINDS: readonly Kind[] = [
     name: "slow-link",
     title: "256 kbit/s from one node",
     needs: "hosts",
-    delaysLinks: true,
     lasts: [3_000, 6_000],
     nodes: 1,
     begin: ({ network }, [node]) => network!.limit(node!, 256),
@@ -258,7 +255,6 @@ const KINDS: readonly Kind[] = [
     name: "large-lost",
     title: "large frames of one node vanish",
     needs: "hosts",
-    delaysLinks: true,
     isHealthy: true,
     lasts: [4_000, 6_000],
     nodes: 1,
@@ -414,27 +410,13 @@ async function injectFaults(
   const { seed = 1, minutes = 2, rate = 1_000, keys = 5_000, onProgress = () => {} } = options;
   const prng = new Prng(seed).fork("tour");
   const ends: CallEnd[] = [];
-  let faulty: readonly string[] = [];
-  let delaysLinks = false;
-  // Only a quorum read must be current if the key has lost its quorum, or writes reach its first replica late
-  // (docs/guarantees.md#stale-reads).
-  const needsQuorumRead = (key: string): boolean => {
-    if (faulty.length <= 1 && !delaysLinks) return false;
-    const isFaulty = cache.locate(key).replicas.map((id) => faulty.includes(id));
-    return isFaulty.filter(Boolean).length > 1 || (delaysLinks && isFaulty[0] === true);
-  };
-  const get = (key: string): Promise<unknown> =>
-    cache.get(key, needsQuorumRead(key) ? { read: "quorum" } : {});
-  const load = new LoadGenerator(
-    { ...loadTarget(cache), get },
-    {
-      keys,
-      rate,
-      seed,
-      callers: 20,
-      onCall: (end) => ends.push(end),
-    },
-  );
+  const load = new LoadGenerator(loadTarget(cache), {
+    keys,
+    rate,
+    seed,
+    callers: 20,
+    onCall: (end) => ends.push(end),
+  });
   await load.fill();
   const untilMs = performance.now() + minutes * 60_000;
   const rows: ChaosRow[] = [];
@@ -455,8 +437,6 @@ async function injectFaults(
     const [leastMs, mostMs] = kind.lasts;
     const lastsMs = leastMs + prng.below(mostMs - leastMs);
     ends.length = 0;
-    faulty = nodes.map(nameOf);
-    delaysLinks = kind.delaysLinks === true;
     const storm = new RegisterStorm(strict, { seed: seed * 10_000 + round });
     rows.push(await oneFault({ cluster, ...parts }, { kind, nodes, lastsMs }, { load, storm, ends }));
     onProgress(`${rows.length}. ${progressLine(rows.at(-1)!)}`);

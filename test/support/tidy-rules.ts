@@ -72,6 +72,7 @@ export const CORE_ROWS: readonly (readonly string[])[] = [
   ["eviction"],
   ["replica"],
   ["repair", "quota"],
+  ["leases"],
   ["quorum", "rebalance"],
   ["read"],
   ["write"],

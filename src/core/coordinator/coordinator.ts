@@ -8,6 +8,7 @@ import { BulkRemovals } from "../invalidation/bulk-removals.ts";
 import type { PlaceholderResult } from "../loading/load-leases.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Forward, Forwarded, ForwardedRequest, SlotQuery } from "../messages/forwarding.ts";
+import type { LeasesRevoked } from "../messages/read-leases.ts";
 import type {
   ClearReplicaReply,
   Invalidated,
@@ -204,6 +205,10 @@ export class Coordinator {
 
   invalidated(from: MemberId, reply: Invalidated, now: Now): void {
     this.#tasks.byId(reply.id)?.invalidated?.(from, reply, now);
+  }
+
+  leasesRevoked(from: MemberId, reply: LeasesRevoked, now: Now): void {
+    this.#tasks.byId(reply.id)?.leasesRevoked?.(from, reply, now);
   }
 
   memberLost(member: MemberId, now: Now): void {

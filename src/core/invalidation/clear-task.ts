@@ -26,6 +26,7 @@ import type { Announcement } from "../replica/pending-cutoffs.ts";
 import type { Ring } from "../ring/ring.ts";
 import { ASK_AGAIN_MS, FIRST_REPLICA_MS, LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
+import type { Removal } from "./lease-revocation.ts";
 
 /**
  * Coordinates one clear of whole slots. Calls `done` exactly once, with true when a majority has cleared each
@@ -53,6 +54,8 @@ export class ClearTask implements Task {
   /** A resend keeps the ID. Otherwise replicas that are slower than the resends would never be heard. */
   #messageId = 0;
   #sentMs = 0;
+  /** When a quorum had cleared each slot. */
+  #quorumMs = Number.POSITIVE_INFINITY;
   /** Whether a client's retry has superseded this attempt, which then skips hinted handoff. */
   #isFenced = false;
   #isAnswered = false;
@@ -73,6 +76,10 @@ export class ClearTask implements Task {
 
   reply(): ClearReply {
     return { kind: "cleared", id: this.#request.id };
+  }
+
+  get removal(): Removal {
+    return { slots: this.#request.slots, hasStored: (member) => this.#acknowledged.has(member) };
   }
 
   start(now: Now): void {
@@ -96,6 +103,7 @@ export class ClearTask implements Task {
     this.#waiting.clear();
     this.#cleared.clear();
     this.#clearedSlots.fill(0);
+    this.#quorumMs = Number.POSITIVE_INFINITY;
     this.#messageId = this.#context.register(this);
     this.#send(now);
   }
@@ -189,8 +197,9 @@ export class ClearTask implements Task {
         this.#beginPhase(now);
         return;
       }
+      this.#quorumMs = Math.min(this.#quorumMs, now.monoMs);
       if (this.#waitsForFirst(now)) {
-        this.#context.wake(this, this.#sentMs + FIRST_REPLICA_MS);
+        this.#context.wake(this, this.#quorumMs + FIRST_REPLICA_MS);
         return;
       }
       this.#isAnswered = true;
@@ -219,9 +228,9 @@ export class ClearTask implements Task {
     );
   }
 
-  /** Whether to wait for a slot's first replica. It serves reads without a quorum, so it should clear too. */
+  /** Whether to wait for a slot's first replica. That is quicker than revoking its read lease. */
   #waitsForFirst(now: Now): boolean {
-    if (this.#waiting.size === 0 || now.monoMs >= this.#sentMs + FIRST_REPLICA_MS) return false;
+    if (this.#waiting.size === 0 || now.monoMs >= this.#quorumMs + FIRST_REPLICA_MS) return false;
     const { ring } = this.#context.view;
     return this.#request.slots.some((slot) => {
       const first = ring?.ownerOf(slot);
@@ -247,7 +256,7 @@ export class ClearTask implements Task {
     const isSilent = now.monoMs - this.#sentMs > this.#context.options.replicaTimeoutMs;
     if (this.#isAnswered) this.#end();
     else if (now.monoMs >= this.#deadlineMs) this.#giveUp(now);
-    else if (this.#waiting.size === 0 || isSilent) this.#send(now);
+    else if ((this.#waiting.size === 0 || isSilent) && !this.#hasQuorum()) this.#send(now);
     else this.#progress(now);
   }
 

@@ -9,6 +9,7 @@
 //    (membership-lease.ts). In a small cluster, every member is pinged each time.
 // 2. Members that have been silent since a message was sent to them, owe a pong, or are unreachable. So a
 //    large cluster detects silence nearly as fast as a small one.
+// 3. Members whose read lease is in use (`leases/held-leases.ts`).
 // If a member pings shortly before its own turn, it is pinged early, so that pong and ping share a frame.
 //
 // Pongs carry the peer's clocks. Each pong gives a sample of the monotonic clock offset: peer time - local
@@ -17,7 +18,7 @@
 // taken to mean that the peer restarted unnoticed, as after a power loss. The wall clock skew is the lower
 // median of all nodes' offsets from this node's wall clock, its own 0 included.
 
-import type { MemberId } from "../../base/ids.ts";
+import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Pong } from "../messages/replies.ts";
 import { HEARTBEAT_MS } from "../shared/failover-timing.ts";
@@ -53,6 +54,13 @@ export function roundOf(members: number, leaseMs: number): Readonly<{ turns: num
   return { turns, roundMs: HEARTBEAT_MS * Math.max(1, Math.ceil(members / turns)) };
 }
 
+/** What heartbeats do for the read lease. */
+export interface LeaseRequests {
+  /** The ring under which a ping to the member asks for a lease; `undefined` for a plain ping. */
+  ringIdFor(member: MemberId): RingId | undefined;
+  isNeeded(member: MemberId, nowMs: number): boolean;
+}
+
 interface Peer {
   /** Set by {@link Heartbeats.answers}: ping the member at the next tick. */
   isWanted: boolean;
@@ -65,6 +73,7 @@ interface Peer {
   owesSinceMs: number;
   /** The send time of the latest ping that the member answered. */
   answeredMs: number;
+  tripMs: number;
   lastPingMs: number;
   lastRedialMs: number;
   /**
@@ -85,6 +94,7 @@ export class Heartbeats {
   readonly #silenceMsMax: number;
   readonly #leaseMs: number;
   readonly #outbox: Outbox;
+  readonly #leases: LeaseRequests | undefined;
   #nextPingMs = 0;
   #lastTickMs = Number.NEGATIVE_INFINITY;
   #round = { turns: TURNS_MIN, roundMs: HEARTBEAT_MS };
@@ -97,10 +107,15 @@ export class Heartbeats {
   #untrackedHeardMs = Number.NEGATIVE_INFINITY;
 
   /** `missedMax`: how many heartbeats a member may miss before it counts as unreachable. */
-  constructor(options: { readonly missedMax: number; readonly leaseMs: number }, outbox: Outbox) {
+  constructor(
+    options: { readonly missedMax: number; readonly leaseMs: number },
+    outbox: Outbox,
+    leases?: LeaseRequests,
+  ) {
     this.#silenceMsMax = HEARTBEAT_MS * (options.missedMax + 0.5);
     this.#leaseMs = options.leaseMs;
     this.#outbox = outbox;
+    this.#leases = leases;
   }
 
   /** The number of members that are pinged: all known members that are not dead. */
@@ -148,6 +163,11 @@ export class Heartbeats {
     return this.#peers.get(member)?.answeredMs ?? Number.NEGATIVE_INFINITY;
   }
 
+  /** The round trip of that ping; 0 for none. */
+  tripMs(member: MemberId): number {
+    return this.#peers.get(member)?.tripMs ?? 0;
+  }
+
   /** Whether it is certain that no message has arrived on the member's data connection since `sinceMs`. */
   isSilentSince(member: MemberId, sinceMs: number): boolean {
     const heardMs = this.#peers.get(member)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
@@ -185,16 +205,27 @@ export class Heartbeats {
   pinged(member: MemberId, now: Now): void {
     const peer = this.#peers.get(member);
     if (peer === undefined || now.monoMs - peer.lastPingMs < this.#round.roundMs / 2) return;
+    if (this.#leases?.isNeeded(member, now.monoMs) === true) return;
     this.#turnsTaken++;
     this.#ping(member, peer, now);
   }
 
-  pong(member: MemberId, pong: Pong, now: Now): void {
+  /** Pings the member out of turn, or without one every reachable member. */
+  pingNow(now: Now, only?: MemberId): void {
+    for (const member of only === undefined ? [...this.#peers.keys()] : [only]) {
+      const peer = this.#peers.get(member);
+      if (peer?.isReachable === true) this.#ping(member, peer, now);
+    }
+  }
+
+  /** Returns whether the pong counts. */
+  pong(member: MemberId, pong: Omit<Pong, "kind">, now: Now): boolean {
     const peer = this.#peers.get(member);
-    if (peer === undefined || pong.sentMs < this.#ignorePongsBeforeMs) return;
+    if (peer === undefined || pong.sentMs < this.#ignorePongsBeforeMs) return false;
     peer.answeredMs = Math.max(peer.answeredMs, Math.min(pong.sentMs, now.monoMs));
     const sample = pong.monoMs - now.monoMs;
     const tripMs = Math.max(0, now.monoMs - pong.sentMs);
+    peer.tripMs = tripMs;
     peer.slowSinceMs =
       tripMs > SLOW_TRIP_MS ? Math.min(peer.slowSinceMs, now.monoMs) : Number.POSITIVE_INFINITY;
     peer.slowTripMs = now.monoMs - peer.slowSinceMs >= SLOW_FOR_MS ? Math.round(tripMs) : undefined;
@@ -210,6 +241,7 @@ export class Heartbeats {
     // A slow trip is mostly spent on one side, as when a starting node is busy. Its middle says nothing.
     if (tripMs <= TRIP_MS_MAX) peer.wallSkewMs = leastMs + tripMs / 2;
     else peer.wallSkewMs = Math.min(Math.max(peer.wallSkewMs ?? 0, leastMs), leastMs + tripMs);
+    return true;
   }
 
   /** Discards the clock offset of a member that restarted. */
@@ -311,7 +343,8 @@ export class Heartbeats {
       if (isTurn) turns--;
       const isOwing = now.monoMs - peer.owesSinceMs >= HEARTBEAT_MS / 2;
       const isNeeded = isOwing || !peer.isReachable || peer.isWanted || unanswering.has(member);
-      if (isTurn || isNeeded || isPingAllDue) due.push([member, peer]);
+      if (isTurn || isNeeded || isPingAllDue || this.#leases?.isNeeded(member, now.monoMs) === true)
+        due.push([member, peer]);
     }
     return due;
   }
@@ -370,7 +403,11 @@ export class Heartbeats {
     peer.isWanted = false;
     this.#peers.delete(member);
     this.#peers.set(member, peer);
-    this.#outbox.heartbeat(member, { kind: "ping", sentMs: now.monoMs });
+    const [ringId, sentMs] = [this.#leases?.ringIdFor(member), now.monoMs];
+    this.#outbox.heartbeat(
+      member,
+      ringId === undefined ? { kind: "ping", sentMs } : { kind: "leasePing", sentMs, ringId },
+    );
   }
 
   #maybeRedial(member: MemberId, peer: Peer, now: Now): void {
@@ -406,6 +443,7 @@ function newPeer(): Peer {
     lastHeardMs: Number.NEGATIVE_INFINITY,
     owesSinceMs: Number.POSITIVE_INFINITY,
     answeredMs: Number.NEGATIVE_INFINITY,
+    tripMs: 0,
     lastPingMs: Number.NEGATIVE_INFINITY,
     lastRedialMs: Number.NEGATIVE_INFINITY,
     offset: noOffset(),

@@ -65,5 +65,5 @@ function isHeartbeat(input: Input): boolean {
 }
 
 function isPingOrPong({ kind }: { readonly kind: string }): boolean {
-  return kind === "ping" || kind === "pong";
+  return kind === "ping" || kind === "pong" || kind === "leasePing" || kind === "leasePong";
 }

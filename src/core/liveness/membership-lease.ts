@@ -1,6 +1,6 @@
 // A lease that stops a partitioned node from serving with an outdated ring. The node coordinates quorum
 // operations only while at least half of its ring, itself included, has answered a heartbeat sent in the last
-// `leaseMs`. Operations without a quorum (`async` writes, reads of mode `one`) need no lease.
+// `leaseMs`. Default reads need the lease too, and `async` writes do not.
 //
 // Why: a strict majority of the ring may evict a member that has been dead for `leaseMs`, and reassign its
 // slots without its knowledge. Members evicted together may be a majority of some slot's replicas. They would
@@ -52,11 +52,6 @@ export class MembershipLease {
     if (monoMs < this.#endsMs) return true;
     this.#endsMs = this.#halfAnsweredMs(monoMs) + this.#parts.leaseMs;
     return monoMs < this.#endsMs;
-  }
-
-  /** Milliseconds since the last answered heartbeat of the ring member that has been silent longest. */
-  silenceMs({ monoMs }: Now): number {
-    return monoMs - Math.min(monoMs, ...this.#answeredMs(monoMs));
   }
 
   /** Revokes the lease, after a clock jump has invalidated the heartbeat answers that it was based on. */

@@ -111,9 +111,8 @@ export class LoadLeases {
     if (isFresh && !(request.isEarly && isFree && !isBackingOff)) {
       this.#answer(client, request, "fresh", entry);
     } else if (found === undefined) {
-      // Reading the key failed, so reply that the lease is taken. The client asks again a few times, and then
-      // runs its loader without a lease.
-      this.#answer(client, request, "taken", undefined);
+      // This node may be cut off. If no other can read the key either, the client loads without a lease.
+      this.#parts.outbox.reply(client, { ...NO_QUORUM, elsewhere: true, id: request.id });
     } else if ((isFree && !isBackingOff) || isTakeover) {
       this.#grant(client, request, entry, now);
     } else if (entry !== undefined || request.waitMs === 0) {
@@ -275,7 +274,7 @@ export class LoadLeases {
 const NO_QUORUM = Object.freeze({
   kind: "failed",
   code: "ERR_NO_QUORUM",
-  message: "Too few replicas of the key can be reached to store a loaded value",
+  message: "Too few replicas of the key can be reached",
   applied: "no",
   elsewhere: false,
 } as const);

@@ -16,6 +16,7 @@ import type {
   Secrets,
   Stopping,
 } from "./node-info.ts";
+import type { ReadLeaseMessage } from "./read-leases.ts";
 import type { RedisServerMessage } from "./redis-server.ts";
 import type { ReplicationMessage } from "./replicas.ts";
 import type { ClientReply, Pong } from "./replies.ts";
@@ -27,6 +28,7 @@ export type Path = "client" | "peer" | "gossip";
 
 export type PeerMessage =
   | ReplicationMessage
+  | ReadLeaseMessage
   | Forward
   | Forwarded
   | PurgeMessage

@@ -19,7 +19,12 @@ type Additions = {
 };
 
 /** What {@link PROTOCOL_2} has added: whole kinds, or the messages of a kind that a function picks. */
-const ADDED: Additions = {};
+const ADDED: Additions = {
+  leasePing: true,
+  leasePong: true,
+  revokeLeases: true,
+  leasesRevoked: true,
+};
 
 /**
  * Whether a link of that protocol may carry the message. A link drops any other, because the peer may have

@@ -10,7 +10,9 @@ import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { PurgeHistory } from "../eviction/purge-history.ts";
+import type { GrantedLeases } from "../leases/granted-leases.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
+import type { LeasesRevoked } from "../messages/read-leases.ts";
 import type {
   ClearReplicaReply,
   Invalidated,
@@ -49,6 +51,7 @@ export interface Task {
   replicated?(from: MemberId, reply: ReplicateReply, now: Now): void;
   clearReplied?(from: MemberId, reply: ClearReplicaReply, now: Now): void;
   invalidated?(from: MemberId, reply: Invalidated, now: Now): void;
+  leasesRevoked?(from: MemberId, reply: LeasesRevoked, now: Now): void;
   absenceReplied?(from: MemberId, reply: AbsenceReply, now: Now): void;
 }
 
@@ -80,6 +83,7 @@ export interface TaskContext {
   readonly tagChanges: TagChangingWrites;
   readonly transactions: PreparedValues;
   readonly hints: HintedHandoff;
+  readonly grants: GrantedLeases;
   readonly purges: PurgeHistory;
   readonly quota: PinnedQuota;
   readonly keyChanges: AcknowledgementListener;

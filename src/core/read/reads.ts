@@ -1,10 +1,12 @@
 // Entry point for clients' reads, scans and counts, and for background read repair.
 //
 // A read is answered from the local copy if `quorum/local-copy.ts` allows that for its mode. Otherwise a
-// replica has its copy confirmed (`read-confirmations.ts`), or reads the entry (`quorum-read.ts`).
+// replica has its copy confirmed (`read-confirmations.ts`), or reads the entry (`quorum-read.ts`). A default
+// read fails unless the answers overlap every write quorum.
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
+import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
 import { ReadRepairQueue } from "../eviction/read-repair-queue.ts";
 import { replicateOf } from "../messages/replicas.ts";
@@ -67,7 +69,8 @@ export class Reads {
       this.#fail(replyTo, "ERR_NO_QUORUM", obstacle);
       return;
     }
-    if (request.read === "quorum" && !state.hasLease(now)) {
+    const mode = this.#modeOf(request.read);
+    if (mode !== "degraded" && !state.hasLease(now)) {
       this.#failRead(replyTo, OUT_OF_TOUCH);
       return;
     }
@@ -78,12 +81,11 @@ export class Reads {
       return;
     }
     if (this.#requestContext.isOverloaded(replyTo)) return;
-    const mode = request.read === "quorum" ? "quorum" : "degraded";
     // `notAfter` is the client's deadline; 0 means none.
     const notAfter = request.notAfter || Number.POSITIVE_INFINITY;
     const deadlineMs = Math.min(now.monoMs + options.requestMsMax, notAfter);
     this.#readWithOthers({ key: request.key, slot, mode, deadlineMs, select }, now, (result, at) => {
-      if (result.status !== "ok" || (request.read === "quorum" && !state.hasLease(at))) {
+      if (result.status !== "ok") {
         this.#failRead(replyTo);
       } else if (replyTo.type === "own" && result.entry?.value === undefined) {
         const version = result.entry?.version ?? result.clearedVersion ?? 0;
@@ -97,15 +99,26 @@ export class Reads {
     });
   }
 
+  /** If the nodes write in mode `async` or `all`, one copy is as good as several. */
+  #modeOf(read: ReadScope): ReadRequest["mode"] {
+    if (read === "quorum") return "quorum";
+    return read === "one" && (this.#context.defaultWrite ?? "quorum") === "quorum" ? "fresh" : "degraded";
+  }
+
   #readWithOthers(read: ReadRequest, now: Now, then: (result: ReadResult, now: Now) => void): void {
     const { outbox } = this.#context;
+    const { copy, state } = this.#requestContext;
     const { key, slot, mode } = read;
-    const obstacle = mode === "quorum" ? "quorumMode" : this.#requestContext.copy.obstacleOf(slot);
+    if (mode === "fresh" && !this.#reachesOverlap(slot)) {
+      then(NO_QUORUM, now);
+      return;
+    }
+    const obstacle = mode === "quorum" ? "quorumMode" : copy.obstacleOf(slot, now);
     outbox.paths.readObstacles[obstacle ?? "repairing"]++;
     this.#requestContext.pending++;
     const done = (result: ReadResult, at: Now): void => {
       this.#requestContext.pending--;
-      then(result, at);
+      then(mode === "degraded" || state.hasLease(at) ? result : NO_QUORUM, at);
     };
     if (mode !== "quorum" && !this.suspects.has(key) && this.confirmations.mayConfirm(slot)) {
       this.confirmations.add(read, done, now);
@@ -113,6 +126,13 @@ export class Reads {
       outbox.paths.reads.quorum++;
       new QuorumRead(this.#context, read, done).start(now);
     }
+  }
+
+  /** A node that is cut off fails at once, so that the client asks another. */
+  #reachesOverlap(slot: Slot): boolean {
+    const { view } = this.#context;
+    const list = view.ring?.preferenceList(slot) ?? [];
+    return list.filter((member) => view.isUsable(member)).length >= sourcesNeeded(list.length);
   }
 
   /** Replies with the entry. A transaction's write intent is first resolved to the old or the new value. */
@@ -151,7 +171,6 @@ export class Reads {
     select?: Uint8Array,
   ): Entry | undefined | typeof NOT_ALONE {
     if (this.#unavailableReason(now) !== undefined) return NOT_ALONE;
-    if (read === "quorum" && !this.#requestContext.state.hasLease(now)) return NOT_ALONE;
     const entry = this.#readLocal(slotOfKey(key), key, read, liveOf, now, select);
     return entry !== NOT_ALONE && entry !== undefined && isPrepared(entry) ? NOT_ALONE : entry;
   }
@@ -165,10 +184,9 @@ export class Reads {
     now: Now,
     select?: Uint8Array,
   ): Entry | undefined | typeof NOT_ALONE {
-    if (!this.#mayAnswerAlone(slot, read) || this.suspects.has(key)) return NOT_ALONE;
+    if (!this.#mayAnswerAlone(slot, read, now) || this.suspects.has(key)) return NOT_ALONE;
     const entry = visible(this.#context.store.get(slot, key, now.wallMs, select), now);
     if (entry === undefined && this.#isFloorAhead(slot, now)) return NOT_ALONE;
-    if (this.#context.promises.refusedOf(key) > (entry?.version ?? 0)) return NOT_ALONE;
     this.#context.outbox.paths.reads.local++;
     return entry;
   }
@@ -193,7 +211,12 @@ export class Reads {
       found(entry, now);
       return;
     }
-    const read = { key, slot, mode: "degraded", deadlineMs: now.monoMs + options.requestMsMax } as const;
+    const read = {
+      key,
+      slot,
+      mode: this.#modeOf("one"),
+      deadlineMs: now.monoMs + options.requestMsMax,
+    } as const;
     this.#readWithOthers(read, now, (result, at) => {
       if (result.status === "ok") found(result.entry, at);
       else then(undefined, at);
@@ -217,12 +240,11 @@ export class Reads {
     return this.#context.view.ring === undefined ? NOT_IN_RING : this.#requestContext.state.readObstacle(now);
   }
 
-  #mayAnswerAlone(slot: Slot, read: ReadScope): boolean {
+  #mayAnswerAlone(slot: Slot, read: ReadScope, now: Now): boolean {
     const { copy } = this.#requestContext;
     if (read === "any") return copy.isCaughtUp(slot);
-    return (
-      copy.isCurrent(slot) && (read === "one" || this.#context.view.ring?.preferenceList(slot).length === 1)
-    );
+    if (read === "quorum" && this.#context.view.ring?.copies !== 1) return false;
+    return copy.obstacleOf(slot, now) === undefined;
   }
 
   /**
@@ -240,7 +262,8 @@ export class Reads {
 
   scan(request: ScanRequest, replyTo: ReplyTo, now: Now): void {
     const { slots, store } = this.#context;
-    const isFit = this.#unavailableReason(now) === undefined;
+    const isInTouch = this.#modeOf("one") === "degraded" || this.#requestContext.state.hasLease(now);
+    const isFit = isInTouch && this.#unavailableReason(now) === undefined;
     const mayAnswer = request.isAlone ? this.#mayListAlone(now) : (slot: Slot) => slots.isInSync(slot);
     const found = scanSlots(request, { store, wallMs: now.wallMs }, isFit ? mayAnswer : () => false);
     if (found === undefined)
@@ -269,9 +292,9 @@ export class Reads {
   #mayListAlone(now: Now): (slot: Slot) => boolean {
     const { store, options } = this.#context;
     if (this.suspects.size > 0) return () => false;
-    const isListable = this.#requestContext.copy.listableSlots();
+    const { copy } = this.#requestContext;
     const floorMax = stampOf(now.wallMs + options.clockSkewMsMax);
-    return (slot) => isListable(slot) && store.floor(slot) <= floorMax;
+    return (slot) => copy.isListable(slot, now) && store.floor(slot) <= floorMax;
   }
 
   /** Counts the local live entries of the slots, whether or not this node is in sync for them. */
@@ -355,6 +378,7 @@ function keptOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
   return entry !== undefined && isKept(entry, wallMs) && !isLoadPlaceholder(entry) ? entry : undefined;
 }
 
+const NO_QUORUM: ReadResult = Object.freeze({ status: "noQuorum" });
 const NO_BYTES = new Uint8Array(0);
 
 /** Returned by {@link Reads.getAlone} when the local copy is not enough and other replicas must be asked. */

@@ -1,9 +1,8 @@
 // Chooses the replicas for a key scan or count of the SDK, the Redis server or the dashboard.
 //
 // A replica may briefly lack an acknowledged write, so the choice matters. A slot is scanned on its first
-// replica, which answers only if it is up to date and in contact with all other replicas. Otherwise the slot
-// is scanned on enough in-sync replicas to overlap every write quorum, and the caller drops duplicate keys. A
-// scan may miss writes made during a network partition that the first replica has not yet noticed.
+// replica, which answers only if it is up to date and holds its read leases. Otherwise the slot
+// is scanned on enough in-sync replicas to overlap every write quorum, and the caller drops duplicate keys.
 //
 // Counts cannot be merged in that way, so a slot is always counted on one replica.
 

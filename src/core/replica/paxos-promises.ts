@@ -15,7 +15,6 @@
 //    of that slot to use higher versions.
 
 import type { Slot } from "../../base/ids.ts";
-import type { Entry } from "../messages/values.ts";
 import { PROMISE_MS } from "../shared/failover-timing.ts";
 import { type EntryVersion, isSameVersion } from "../store/entry.ts";
 
@@ -25,7 +24,6 @@ const PROMISES_MAX = 10_000;
 interface Promised extends EntryVersion {
   readonly slot: Slot;
   readonly untilMs: number;
-  refusedVersion: number;
 }
 
 /** One replica's Paxos promises. All times are from the monotonic clock. */
@@ -64,9 +62,8 @@ export class PaxosPromises {
 
   /** Records a Paxos promise to refuse older versions of the key. `version` must exceed earlier promises. */
   make(slot: Slot, key: string, { version, origin }: EntryVersion, nowMs: number): void {
-    const refusedVersion = this.refusedOf(key);
     this.#byKey.delete(key);
-    this.#byKey.set(key, { slot, version, origin, untilMs: nowMs + PROMISE_MS, refusedVersion });
+    this.#byKey.set(key, { slot, version, origin, untilMs: nowMs + PROMISE_MS });
     if (this.#byKey.size <= PROMISES_MAX) return;
     const [oldest, promised] = this.#byKey.entries().next().value!; // there is one: it was just added
     this.#byKey.delete(oldest);
@@ -75,17 +72,6 @@ export class PaxosPromises {
     const widened = { version: Math.max(promised.version, before), untilMs: nowMs + PROMISE_MS };
     this.#bySlot.delete(promised.slot);
     this.#bySlot.set(promised.slot, widened);
-  }
-
-  /** Notes a write that this replica refused. The others may have acknowledged it while this one was slow. */
-  refused({ key, version }: Pick<Entry, "key" | "version">): void {
-    const promised = this.#byKey.get(key);
-    if (promised !== undefined) promised.refusedVersion = Math.max(promised.refusedVersion, version);
-  }
-
-  /** The newest version that was refused under the key's open promise; 0 for none. */
-  refusedOf(key: string): number {
-    return this.#byKey.size === 0 ? 0 : (this.#byKey.get(key)?.refusedVersion ?? 0);
   }
 
   /** Drops the key's Paxos promise once the promised version, or a newer one, is stored. */

@@ -683,7 +683,7 @@ describe("NodeCore", () => {
     cluster.isLost = (_from, to, kind) => to === "n3" && kind === "gossip";
     cluster.start("n5");
     while (first.view.ring!.members.length < 5) cluster.run(1);
-    const heard = new Set(["ping", "pong", "readReply", "promised", "replicated"]);
+    const heard = new Set(["leasePing", "leasePong", "pong", "readReply", "promised", "replicated"]);
     cluster.isLost = (_from, to, kind) => to === "n3" && !heard.has(kind);
     cluster.run(100);
     expect(behind.view.ring!.id).toBe(before.id);

@@ -16,8 +16,6 @@ const TIMEOUT_MS = 1_000;
 export interface Circumstances {
   /** The key's preference list in the ring of each running node. */
   readonly lists: readonly (readonly string[])[];
-  /** For each replica, how long ago it was last down or paused. */
-  readonly faultAgesMs: readonly number[];
   readonly clusters: number;
 }
 
@@ -52,16 +50,9 @@ export class DefaultReaders {
   }
 
   #circumstancesOf(key: string): Circumstances {
-    const { running, rings, nodes, nowMs } = this.#world;
-    const lists = running.map(({ ringId }) => rings.replicasOf(ringId, key));
-    const faultAgesMs = [...new Set(lists.flat())].map((id) => {
-      const node = nodes.get(id);
-      if (!node?.isRunning || !node.isResponsive) return 0;
-      return nowMs - Math.max(node.lastFaultMs, node.epoch > 1 ? node.startedAtMs : Number.NEGATIVE_INFINITY);
-    });
+    const { running, rings } = this.#world;
     return {
-      lists,
-      faultAgesMs,
+      lists: running.map(({ ringId }) => rings.replicasOf(ringId, key)),
       clusters: new Set(running.flatMap(({ clusterId }) => clusterId || [])).size,
     };
   }

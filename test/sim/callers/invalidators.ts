@@ -62,6 +62,21 @@ export class Invalidators extends Callers {
     this.#invalidate(client, row, () => this.later(pauseMsMax, () => this.start(pauseMsMax)));
   }
 
+  /** Invalidates the rows in turn through any client, and at once reads each through all clients. */
+  readBack(rows: readonly Row[]): void {
+    const [row, ...rest] = rows;
+    if (row === undefined) return;
+    const clients = () => [...this.world.clients.values()].filter(({ isResponsive }) => isResponsive);
+    const read = (): void => {
+      for (const client of clients()) this.#check(client, row, "one");
+    };
+    const then = (): void => {
+      for (const ms of [0, 500, 2_000]) this.later(ms, read);
+      this.later(400, () => this.readBack(rest));
+    };
+    this.#invalidate(this.chance.pick(clients())!, row, then, 0);
+  }
+
   /** Invalidates the rows, and then so much else that the nodes within reach retire those rules. */
   invalidateAndRetire(rows: readonly Row[], client = this.clients[0]!): void {
     this.invalidate([...rows, ...Array<undefined>(Math.ceil((2 * RULES_MAX) / EXTRA_RULES))], client);
@@ -118,8 +133,8 @@ export class Invalidators extends Callers {
     return row;
   }
 
-  #invalidate(client: ClientProcess, row: Row | undefined, then: () => void): void {
-    const numbers = Array.from({ length: EXTRA_RULES }, () => ++this.#lastNumber).concat(row?.number ?? []);
+  #invalidate(client: ClientProcess, row: Row | undefined, then: () => void, extra = EXTRA_RULES): void {
+    const numbers = Array.from({ length: extra }, () => ++this.#lastNumber).concat(row?.number ?? []);
     const names = this.chance.chance(0.5)
       ? { tags: numbers.map(tagOf), prefixes: [] }
       : { tags: [], prefixes: numbers.map(prefixOf) };

@@ -7,6 +7,7 @@ import type { World } from "../world/world.ts";
 import { checkChanges } from "./changes.ts";
 import { findDivergence } from "./convergence.ts";
 import { checkCounter } from "./counters.ts";
+import { isFreshRead } from "./default-reads.ts";
 import type { Recorded } from "./history.ts";
 import { withoutEvictedMisses } from "./misses.ts";
 import { checkLinearizable, checkNoExpiredReads, checkNoPhantoms, checkNoStaleReads } from "./registers.ts";
@@ -19,7 +20,7 @@ export interface Promises {
   readonly losesMostReplicas?: boolean;
   /** Whether quorum reads and writes of plain keys must be linearizable. @default true */
   readonly isLinearizable?: boolean;
-  /** Whether even single-replica reads must see every acknowledged quorum write. @default false */
+  /** Whether default reads of counters and changes must be linearizable too. @default false */
   readonly isReadOneCurrent?: boolean;
   /** How long after its expiry a value may still be read. @default 1000 */
   readonly expiryAllowanceMs?: number;
@@ -91,7 +92,8 @@ export function judge(world: World, promises: Promises): void {
   const expiring = new Map<string, Recorded[]>();
   const conditional = new Map<string, Recorded[]>();
   const isReadBound = ({ operation }: Recorded) =>
-    promises.isReadOneCurrent === true || (operation.f === "get" && operation.read === "quorum");
+    promises.isReadOneCurrent === true ||
+    (operation.f === "get" && (operation.read === "quorum" || isFreshRead(world, operation)));
   for (const [key, all] of world.history.byKey()) {
     const kind = /-([a-z])[^-]*$/.exec(key)?.[1];
     const isPlain = kind === "r" || kind === "t" || kind === "a";

@@ -5,7 +5,6 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { ClientCore } from "../../../src/client/core/client-core.ts";
 import type { FollowReply } from "../../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../../src/core/messages/requests.ts";
-import { NodeCore } from "../../../src/core/node-core.ts";
 import type { NodeCoreOptions } from "../../../src/core/options.ts";
 import { getReplyOf } from "../../../src/core/read/reads.ts";
 import { settledEntry } from "../../../src/core/replica/write-intents.ts";
@@ -23,6 +22,7 @@ import { COPY_MUTANTS } from "./copy-mutants.ts";
 import { HEAD_MUTANTS } from "./head-mutants.ts";
 import { INVALIDATION_MUTANTS } from "./invalidation-mutants.ts";
 import { LAYOUT_MUTANTS } from "./layout-mutants.ts";
+import { LEASE_MUTANTS } from "./lease-mutants.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
 import { RETRY_MUTANTS } from "./retry-mutants.ts";
@@ -402,13 +402,6 @@ const RING_CATCHES = [
   "convergence",
 ];
 
-/** A broken first replica that answers reads alone while its links to running replicas are down. */
-const createLoneReader: NodeFactory = (options, ports, now) => {
-  const core = new NodeCore(options, ports, now);
-  core.view.mayBeBypassed = () => false;
-  return core;
-};
-
 /** A broken node that answers default reads with what it found at the first read of that second. */
 const createCachingReader: NodeFactory = (options, ports, startedAt) =>
   new (class extends WrappedNode {
@@ -426,13 +419,6 @@ const createCachingReader: NodeFactory = (options, ports, startedAt) =>
   })(options, ports, startedAt);
 
 export const CONTROLS: readonly Control[] = [
-  {
-    name: "lone-reader",
-    title: "a node answers reads alone while its links to the other replicas are down",
-    overrides: { createNode: createLoneReader },
-    scenario: "reconnect-reset",
-    catches: ["no acknowledged write lost"],
-  },
   {
     name: "cached-reads",
     title: "a node answers default reads with values up to a second old",
@@ -635,6 +621,7 @@ export const CONTROLS: readonly Control[] = [
   ...COPY_MUTANTS,
   ...HEAD_MUTANTS,
   ...LAYOUT_MUTANTS,
+  ...LEASE_MUTANTS,
   ...INVALIDATION_MUTANTS,
   ...PURGE_MUTANTS,
   ...RECOVERY_MUTANTS,

@@ -51,7 +51,7 @@ class KeySkipper extends WrappedNode {
   }
 }
 
-function changingMethods<T extends object>(prototype: T, methods: Partial<T>): Overrides {
+export function changingMethods<T extends object>(prototype: T, methods: Partial<T>): Overrides {
   const originals = Object.fromEntries(
     Object.keys(methods).map((name) => [name, prototype[name as keyof T]]),
   );
@@ -75,6 +75,8 @@ class BlindConfirmer extends WrappedNode {
     return super.step({ ...input, message: { ...input.message, held } }, now);
   }
 }
+
+const { obstacleOf } = LocalCopy.prototype;
 
 export const SETTINGS_MUTANTS: readonly Control[] = [
   {
@@ -133,9 +135,9 @@ export const SETTINGS_MUTANTS: readonly Control[] = [
     name: "hasty-takeover",
     title: "the next replica answers alone as soon as the first is unreachable",
     overrides: changingMethods(LocalCopy.prototype, {
-      isCurrent(this: LocalCopy, slot) {
-        const obstacle = this.obstacleOf(slot);
-        return obstacle === undefined || (obstacle === "notFirst" && this.isActingPrimary(slot));
+      obstacleOf(this: LocalCopy, slot, now) {
+        const obstacle = obstacleOf.call(this, slot, now);
+        return obstacle === "notFirst" && this.isActingPrimary(slot) ? undefined : obstacle;
       },
     }),
     scenario: "read-takeover",

@@ -162,6 +162,8 @@ export class Deliveries {
 const BACKGROUND = new Set([
   "ping",
   "pong",
+  "leasePing",
+  "leasePong",
   "idle",
   "used",
   "purged",

@@ -36,7 +36,6 @@ export const gray: Scenario = {
     world.bootCluster(5);
     world.startClient("c1");
     world.startClient("c2");
-    // Single-replica reads may be stale here, because writes can bypass a slow first replica.
     const common = { callers: 10, keys: 40, pauseMs: 20 };
     world.startWorkload({ ...common, name: "one", read: "one", weights: { get: 14, set: 5, delete: 1 } });
     const weights = { get: 14, set: 5, delete: 1, ownIncrement: 1 };

@@ -26,6 +26,7 @@ import { evictedOverwrite, overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
 import { blueGreen, lostMajority, platform, splitBrain } from "./platform.ts";
+import { READ_LEASE_SCENARIOS } from "./read-lease.ts";
 import { RECONNECT_SCENARIOS } from "./reconnects.ts";
 import { RECOVERY_SCENARIOS } from "./recovery.ts";
 import { replacement, surge } from "./replacement.ts";
@@ -90,6 +91,7 @@ export const SCENARIOS: readonly Scenario[] = [
   asyncCrash,
   asyncOrder,
   readTakeover,
+  ...READ_LEASE_SCENARIOS,
   pause,
   asleep,
   sleep,

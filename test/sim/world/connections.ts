@@ -9,7 +9,6 @@ import type { Message, Path } from "../../../src/core/messages/message.ts";
 import { isInProtocol, PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import { PROGRESS_MS } from "../../../src/core/shared/failover-timing.ts";
 import type { NodeIdentity } from "../../../src/core/state-machine.ts";
-import { LateDeliveries } from "../checkers/late-deliveries.ts";
 import { Violation } from "../checkers/violation.ts";
 import type { CheckedCodec, Frame, Role } from "./codec.ts";
 import type { TraceDigest } from "./digest.ts";
@@ -98,7 +97,6 @@ export class Connections {
    * Set to take the order of deliveries over from the network (`races/`). Returns whether it took the frame.
    */
   maybeHold: ((frame: HeldFrame) => boolean) | undefined;
-  readonly late = new LateDeliveries();
   readonly #queue: EventQueue;
   readonly #network: Network;
   readonly #codec: CheckedCodec;
@@ -160,6 +158,7 @@ export class Connections {
     const toMs = there() + back() + there();
     const backMs = back();
     this.#queue.after(toMs, () => {
+      if (this.#network.isRejected(dialler.host, acceptor.host)) return fail("refused", backMs);
       if (!this.#network.isConnected(dialler.host, acceptor.host)) return fail("timeout", DIAL_TIMEOUT_MS);
       if (this.#silentHosts.has(acceptor.host)) return fail("timeout", DIAL_TIMEOUT_MS);
       if (!acceptor.isRunning || this.#listeners.get(target.address) !== acceptor) {
@@ -248,7 +247,6 @@ export class Connections {
       const deliver = () => this.#arrive(connection, from, frame);
       if (this.maybeHold({ source, target, messages, deliver })) return;
     }
-    this.late.sent(frame, connection.sides[from === 0 ? 1 : 0].endpoint.id, this.#queue.nowMs);
     if (this.#network.profile.mode === "stream") this.#sendInOrder(connection, from, frame);
     else this.#sendLoosely(connection, from, frame);
   }
@@ -406,7 +404,6 @@ export class Connections {
   #arrive(connection: Connection, from: SideIndex, frame: Frame): void {
     const to: SideIndex = from === 0 ? 1 : 0;
     const side = connection.sides[to];
-    this.late.arrived(frame, this.#queue.nowMs);
     if (!this.#isCurrent(side)) {
       this.#answerReset(connection, to);
       return;

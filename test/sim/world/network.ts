@@ -45,6 +45,8 @@ export class Network {
   readonly #streams = new Map<string, Map<string, Partial<Record<Path, Prng>>>>();
   /** For each direction "from>to": the number of active faults that cut it. */
   readonly #cuts = new Map<string, number>();
+  /** The cut directions in which a firewall refuses new connections. */
+  readonly #rejected = new Map<string, number>();
   readonly #loss = new Map<string, number>();
   readonly #slow = new Map<string, number>();
   /** For each direction "from>to": the number of active faults that drop its large frames. */
@@ -97,6 +99,15 @@ export class Network {
     return () => {
       for (const heal of heals) heal();
     };
+  }
+
+  /** While the two hosts are cut from each other, their connection attempts are refused and do not time out. */
+  reject(one: string, other: string): Heal {
+    return counted(this.#rejected, [`${one}>${other}`, `${other}>${one}`], 1);
+  }
+
+  isRejected(from: string, to: string): boolean {
+    return this.#rejected.has(`${from}>${to}`);
   }
 
   /** Adds loss to one direction. */

@@ -10,6 +10,7 @@ import { SlotStates } from "../../../src/core/cluster/slot-states.ts";
 import { OtherSlotHolders } from "../../../src/core/eviction/other-slot-holders.ts";
 import { PurgeHistory } from "../../../src/core/eviction/purge-history.ts";
 import { PurgeLog } from "../../../src/core/eviction/purge-log.ts";
+import { GrantedLeases } from "../../../src/core/leases/granted-leases.ts";
 import type { PeerMessage } from "../../../src/core/messages/message.ts";
 import { PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
@@ -178,6 +179,13 @@ export function makeFixture(
     clearOwn: (message, now) => replica.clear(message, now),
     acceptor,
   });
+  const grants = new GrantedLeases({
+    ...{ store, slots, view, hints, startedMs: Number.NEGATIVE_INFINITY },
+    invalidationSync: { hasConfirmed: () => true, sendUnconfirmed: () => {} },
+    generation: () => 1,
+    isRefusing: (member) => change.ended.includes(member),
+    tripMs: () => 0,
+  });
   const replicate = (over: Partial<Replicate> = {}): Replicate => {
     const written = over.entry ?? entry();
     const base = { kind: "replicate", id: 1, ringId: ring.id, purpose: "client", notAfter: 0 } as const;
@@ -202,6 +210,7 @@ export function makeFixture(
     operations,
     clock,
     hints,
+    grants,
     busy,
     promises,
     transactions,

@@ -11,7 +11,7 @@ import { unpackVersions } from "../../../src/core/eviction/packed-keys.ts";
 import type { PeerMessage } from "../../../src/core/messages/message.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClearRequest, WriteRequest } from "../../../src/core/messages/requests.ts";
-import type { Change, Entry } from "../../../src/core/messages/values.ts";
+import type { Change, Entry, WriteMode } from "../../../src/core/messages/values.ts";
 import { answerVersionQuery } from "../../../src/core/read/read-confirmations.ts";
 import type { Now } from "../../../src/core/state-machine.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
@@ -48,16 +48,18 @@ export class Trio {
   constructor(
     hashes: Hashes,
     members: readonly string[] = ["a", "b", "c"],
-    options: Omit<FixtureOptions, "self"> = {},
+    { defaultWrite = "quorum", ...options }: Omit<FixtureOptions, "self"> & { defaultWrite?: WriteMode } = {},
   ) {
     this.#hashes = hashes;
     for (const id of members) {
       this.nodes.set(id, makeFixture(hashes, members, { ...options, self: id as MemberId }));
     }
     const { a } = this;
+    const grantsLease = (id: MemberId): boolean => a.usable.has(id) || a.change.ended.includes(id);
     this.coordinator = new Coordinator(
       {
         ...a,
+        defaultWrite,
         keyChanges: { acknowledged: () => {} },
         isBusy: () => a.busy.isBusy,
         isRefusing: (member) => a.change.ended.includes(member),
@@ -70,7 +72,7 @@ export class Trio {
         writeObstacle: () => undefined,
         readObstacle: () => (this.a.change.isTimeKnown ? undefined : "not compared"),
         hasLease: () => this.hasLease,
-        silenceMs: () => 0,
+        readLeases: { isHeld: (slot) => a.ring.preferenceList(slot).every(grantsLease), ageMs: () => 0 },
         valueBytesMax: 1_000_000,
       },
       a.nextId,
@@ -239,6 +241,11 @@ export class Trio {
       case "purged":
         for (const purged of unpackVersions(message.versions)) this.node(from).store.applyPurge(purged, true);
         return;
+      case "revokeLeases": {
+        const leftMs = this.node(from).grants.revokeForRemoval(message, now);
+        coordinator.leasesRevoked(from, { kind: "leasesRevoked", id: message.id, leftMs }, now);
+        return;
+      }
       case "forward":
       case "catchUpReply":
         return;

@@ -126,8 +126,20 @@ describe("Coordinator.get", () => {
     },
   );
 
-  test("returns the one in-sync copy after the other replicas have been silent for 500 ms", () => {
+  test("fails a default read with ERR_NO_QUORUM when only one copy answers", () => {
     const trio = new Trio(hashes);
+    const key = trio.keyOf("b");
+    trio.put("a", entry({ key }));
+    trio.lost.add("b").add("c");
+
+    const id = trio.get(key, "one");
+    trio.run(2_100);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "failed", code: "ERR_NO_QUORUM", elsewhere: true });
+  });
+
+  test("returns the one copy after 500 ms of silence when the nodes write in mode async", () => {
+    const trio = new Trio(hashes, ["a", "b", "c"], { defaultWrite: "async" });
     const key = trio.keyOf("b");
     trio.put("a", entry({ key, value: bytes("v"), format: 1 }));
     trio.lost.add("b").add("c");
@@ -426,13 +438,14 @@ describe("Coordinator without a membership lease", () => {
     expect(trio.reply(trio.get(key, "quorum"))).toMatchObject({ code: "ERR_NO_QUORUM" });
   });
 
-  test("answers requests that need no quorum", () => {
+  test("answers an async write and a read of any replica, but no default read", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.hasLease = false;
 
     expect(trio.reply(trio.write(key, setTo("v"), { write: "async" }))?.kind).toBe("written");
-    expect(textOf(trio.reply(trio.get(key, "one")))).toBe("v");
+    expect(textOf(trio.reply(trio.get(key, "any")))).toBe("v");
+    expect(trio.reply(trio.get(key, "one"))).toMatchObject({ code: "ERR_NO_QUORUM", elsewhere: true });
   });
 
   test("fails the requests that were in flight when the lease ended", () => {

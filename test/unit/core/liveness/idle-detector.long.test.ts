@@ -64,7 +64,7 @@ describe("An idle node", () => {
       const kinds = new Set<string>();
       cluster.isLost = (_from, _to, kind) => !kinds.add(kind);
       cluster.run(2_000 + phaseMs);
-      expect(kinds).toContain("ping");
+      expect(kinds).toContain("leasePing");
       expect(kinds).not.toContain("probe");
 
       cluster.isLost = (from, to) => from === "n3" || to === "n3";

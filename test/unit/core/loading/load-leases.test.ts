@@ -199,12 +199,12 @@ describe("LoadLeases", () => {
     ]);
   });
 
-  test("grants no lease when it cannot read the entry", () => {
+  test("claim fails, so that the client asks another node, when the entry cannot be read", () => {
     isKnown = false;
 
     claim(1, 0);
 
-    expect(replies()).toEqual([[1, "taken", false]]);
+    expect(outbox.take()).toMatchObject([{ message: { code: "ERR_NO_QUORUM", elsewhere: true } }]);
     expect(loads.count).toBe(0);
   });
 

@@ -102,8 +102,8 @@ describe("ReadRound", () => {
     expect(textOf(trio.reply(id))).toBe("v");
   });
 
-  test("reads from another replica when the local slot needs repair, and locally when none can answer", () => {
-    const trio = new Trio(hashes);
+  test("in mode async, reads from another replica when the local slot needs repair, or else locally", () => {
+    const trio = new Trio(hashes, ["a", "b", "c"], { defaultWrite: "async" });
     const key = trio.keyOf("c", "a", "b");
     trio.put("a", valued(key, "old", 1));
     trio.put("b", valued(key, "new", 2));
@@ -129,13 +129,12 @@ describe("ReadRound", () => {
     trio.put("a", valued(key, "old", 1));
     trio.put("c", valued(key, "new", 2));
     trio.lose("b");
-    trio.a.change.mayBeBypassed = true;
 
     expect(textOf(trio.reply(trio.get(key, "one")))).toBe("new");
   });
 
-  test("a default read returns the only reachable copy after 500 ms if the other replicas may still run", () => {
-    const trio = new Trio(hashes);
+  test("in mode async, a read returns the only reachable copy after 500 ms if the others may still run", () => {
+    const trio = new Trio(hashes, ["a", "b", "c"], { defaultWrite: "async" });
     const key = trio.keyOf("a");
     trio.put("a", valued(key, "only", 1));
     for (const member of ["b", "c"]) trio.lose(member);
@@ -147,6 +146,13 @@ describe("ReadRound", () => {
 
     trio.run(20);
     expect(textOf(trio.reply(id))).toBe("only");
+  });
+
+  test("a default read fails at once when no other replica is reachable", () => {
+    const trio = new Trio(hashes);
+    for (const member of ["b", "c"]) trio.lose(member);
+
+    expect(trio.reply(trio.get(trio.keyOf("a"), "one"))).toMatchObject({ code: "ERR_NO_QUORUM" });
   });
 
   test("a quorum read asks a silent replica again three times later when the node is busy", () => {
@@ -319,8 +325,8 @@ describe("ReadRound", () => {
     });
   });
 
-  test("a default read finishes when both peers disconnect, but a quorum read keeps waiting", () => {
-    const trio = new Trio(hashes);
+  test("in mode async, a read finishes when both peers disconnect, but a quorum read keeps waiting", () => {
+    const trio = new Trio(hashes, ["a", "b", "c"], { defaultWrite: "async" });
     const key = trio.keyOf("b");
     trio.held.add("b").add("c");
     const one = trio.get(key, "one");

@@ -49,7 +49,7 @@ describe("get on the second replica", () => {
     const [hasty, patient] = [40, 1_000].map((ms) => trio.get(key, "one", trio.now.monoMs + ms));
     trio.run(100);
 
-    expect([trio.reply(hasty!)?.kind, trio.reply(patient!)]).toEqual(["got", undefined]);
+    expect([trio.reply(hasty!)?.kind, trio.reply(patient!)]).toEqual(["failed", undefined]);
   });
 
   test("misses when the other replica has applied a clear", () => {

@@ -1,0 +1,261 @@
+// The read lease: default reads are fresh under every fault, and what that costs. Like a Redis client, each
+// client here reaches only one node. So every node answers reads and coordinates writes, however cut off it is.
+
+import type { Prng } from "../../../src/base/hashing/prng.ts";
+import { Invalidators } from "../callers/invalidators.ts";
+import { finish } from "../checkers/judge.ts";
+import { Violation } from "../checkers/violation.ts";
+import type { Scenario, WorldMaker } from "../runner/run-seed.ts";
+import type { Heal } from "../world/network.ts";
+import { prngFor } from "../world/randomness.ts";
+import type { World, WorldOptions } from "../world/world.ts";
+
+const ROUNDS = 3;
+/** A pause or a cut delays a write once, by at most this. */
+const DELAY_MS_MAX = 500;
+
+/** Injects a fault and ends it. `ids` are the nodes in random order. */
+type Fault = (world: World, ids: readonly [string, string, ...string[]], chance: Prng) => void;
+
+const during = (world: World, heal: Heal, ms: number): void => {
+  world.run(ms);
+  heal();
+};
+
+const cutOff: Fault = (world, [id, ...others], chance) =>
+  during(world, world.cut([id], others), 200 + chance.below(1_500));
+const cutLink: Fault = (world, [id, other], chance) =>
+  during(world, world.cut([other], [id], chance.chance(0.3)), 200 + chance.below(1_500));
+const slowDown: Fault = (world, [id], chance) =>
+  during(world, world.network.slowDown(id, 40 + chance.below(200)), 1_500);
+const pause: Fault = (world, [id], chance) => world.pause(id, 100 + chance.below(900));
+
+const crashCoordinator: Fault = (world, [id, other], chance) => {
+  const heal = world.cut([other], [id]);
+  world.run(600 + chance.below(600));
+  world.crash(other);
+  heal();
+  world.run(chance.pick([0, 1_000])!);
+  world.restart(other);
+};
+
+/** Heartbeats get through, and hints take long. */
+const loseWrites: Fault = (world, [id, other]) => {
+  const heal = world.cut([other], [id]);
+  world.run(600);
+  const lose = world.network.lose(other, id, 0.4);
+  heal();
+  during(world, lose, 3_000);
+};
+
+/** A write reaches its quorum, and its client loses the connection and retries. */
+const retryElsewhere: Fault = (world, [id, ...others], chance) => {
+  const heal = world.cut([id], others);
+  world.connections.reset(world.node(id));
+  for (let count = 0; count < 8; count++) {
+    world.run(10 + chance.below(40));
+    for (const other of others) world.connections.reset(world.clients.get(`c-${other}`)!);
+  }
+  heal();
+};
+
+const reject: Fault = (world, [id, other, ...rest], chance) => {
+  const others = chance.chance(0.5) ? [other] : [other, ...rest];
+  const heals = [world.cut([id], others), ...others.map((each) => world.network.reject(id, each))];
+  world.run(3_000);
+  for (const heal of heals) heal();
+};
+
+const suspend: Fault = (world, [id, ...others], chance) => {
+  const heal = world.cut([id], others);
+  during(world, world.sleep([id, `c-${id}`], "paused"), 1_500 + chance.below(1_000));
+  during(world, heal, 500);
+};
+
+/** Starts a node, and returns as soon as one member has adopted the ring with it. */
+function awaitJoin(world: World, ids: readonly string[]): void {
+  const id = `n${world.nodes.size + 1}`;
+  const before = world.node(ids[0]!).ringId;
+  world.startNode(id);
+  for (const client of world.clients.keys()) if (client.startsWith("c-")) world.cut([client], [id]);
+  for (let ms = 0; ms < 10_000 && ids.every((each) => world.node(each).ringId === before); ms++) world.run(1);
+}
+
+const missRing: Fault = (world, ids) => {
+  const before = world.node(ids[0]).ringId;
+  awaitJoin(world, ids);
+  const id = ids.find((each) => world.node(each).ringId === before) ?? ids[0];
+  during(world, world.cut([id], [...world.nodes.keys(), "sdk"]), 1_000);
+};
+
+const loseCoordinator: Fault = (world, ids) => {
+  const heal = world.cut([ids[0]], [ids[1]]);
+  world.run(800);
+  awaitJoin(world, ids);
+  during(world, heal, 3_000);
+};
+
+export const READ_LEASE_SCENARIOS: readonly Scenario[] = [
+  fresh("cuts", "Links are cut or slow, and nodes pause", [cutOff, cutLink, slowDown, pause]),
+  fresh("loss", "A link heals, but loses many frames", [loseWrites]),
+  fresh("retries", "Clients retry writes that wait for a lease", [retryElsewhere]),
+  fresh("crashes", "A node crashes with writes that another has missed", [crashCoordinator]),
+  fresh("firewall", "A firewall refuses a running node's connections", [reject]),
+  fresh("sleep", "A machine is paused with its clocks", [suspend]),
+  fresh("rings", "Nodes join while a member is cut off", [missRing, loseCoordinator]),
+  {
+    name: "lease-survivor",
+    title: "Two of three nodes crash with writes that the third has missed: its default reads fail.",
+    run(make, seed) {
+      const world = start(make, { count: 3, options: { node: { recover: "never" } } });
+      const [id, ...others] = prngFor(seed, "scenario").shuffled([...world.nodes.keys()]);
+      const heal = world.cut([id!], others);
+      world.run(1_000);
+      for (const other of others) world.crash(other);
+      heal();
+      const sinceMs = world.nowMs;
+      world.run(6_000);
+      if (world.history.operations.some(({ callMs, type }) => callMs > sinceMs && type === "ok"))
+        throw new Violation("default reads are current", "the last survivor answered");
+    },
+  },
+  {
+    name: "lease-price",
+    title:
+      "Of 3, 5 or 30 nodes, near or 100 ms apart, one pauses, is cut off, is slow or crashes: no call fails, writes wait once, and calm reads are answered alone.",
+    run: checkPrice,
+  },
+];
+
+function fresh(name: string, title: string, faults: readonly Fault[]): Scenario {
+  return {
+    name: `lease-${name}`,
+    title: `${title}: no default read is stale.`,
+    run(make, seed) {
+      const chance = prngFor(seed, "scenario");
+      const network = chance.chance(name === "loss" ? 1 : 0.3)
+        ? ({ mode: "datagram", tailChance: 0.05, tailMsMax: 100 } as const)
+        : {};
+      const count = 3 + chance.below(3);
+      const world = start(make, { count, options: { network } });
+      const invalidators = new Invalidators(world);
+      // A clear would remove the invalidators' rows.
+      if (chance.chance(0.5))
+        invalidators.readBack(invalidators.fill(40, world.clients.get("sdk"), "quorum"));
+      else world.startWorkload({ ...LOAD, firstCaller: 100, pauseMs: 3_000, weights: { clear: 1 } });
+      for (let round = 0; round < ROUNDS; round++) {
+        world.run(300 + chance.below(500));
+        const ids = chance.shuffled([...world.nodes.keys()].slice(0, count));
+        chance.pick(faults)!(world, ids as [string, string], chance);
+        world.run(1_500);
+        world.awaitSettled("the cluster to recover", 60_000);
+      }
+      invalidators.stop();
+      finish(world);
+    },
+  };
+}
+
+const LOAD = { keys: 12, pauseMs: 20, timeoutMs: 1_000, read: "one" } as const;
+
+/** Starts a cluster with one client for each node, an ordinary one, and their load. */
+function start(
+  make: WorldMaker,
+  { count, options }: { count: number; options: Partial<WorldOptions> },
+): World {
+  const world = make({ isFull: false, hasNearReaders: false, ...options });
+  world.bootCluster(count);
+  const ids = [...world.nodes.keys()];
+  for (const id of ids) {
+    world.cut(
+      [`c-${id}`],
+      ids.filter((each) => each !== id),
+    );
+    world.startClient(`c-${id}`);
+  }
+  world.startClient("sdk");
+  world.run(1_000);
+  world.startWorkload({ ...LOAD, callers: 2 * (count + 1), pauseMs: 150, weights: { set: 4, delete: 1 } });
+  // Readers have their own callers, so that they go on while writes wait.
+  world.startWorkload({
+    ...LOAD,
+    firstCaller: 20,
+    callers: 2 * (count + 1),
+    pauseMs: 40,
+    weights: { get: 1, set: 1e-9 },
+  });
+  return world;
+}
+
+function checkPrice(make: WorldMaker, seed: number): void {
+  const count = [3, 5, 30][seed % 3]!;
+  const tripMs = seed % 2 === 0 ? 100 : 0;
+  const world = make({ isFull: false, hasNearReaders: false, hasDefaultReaders: false });
+  world.bootCluster(count);
+  const [id, ...others] = [...world.nodes.keys()] as [string, ...string[]];
+  // The delay is added at both ends of each way between nodes.
+  for (const each of world.nodes.keys()) world.network.slowDown(each, tripMs / 4);
+  world.cut(["writer"], [id]);
+  const [writer, reader] = [world.startClient("writer"), world.startClient("reader")];
+  world.run(2_000);
+  const load = { ...LOAD, keys: 20 * count, timeoutMs: 1_000 + 10 * tripMs };
+  world.startWorkload({ ...load, callers: 2, pauseMs: 100, weights: { set: 1 } }, [writer]);
+  const readers = world.startWorkload(
+    { ...load, firstCaller: 2, callers: count, pauseMs: 50, weights: { get: 1, set: 1e-9 } },
+    [reader],
+  );
+  world.run(2_000);
+  const reads = (path: "local" | "confirmed" | "quorum"): number =>
+    world.statuses.reduce((sum, { paths }) => sum + paths!.reads[path], 0);
+  const slowestMs = (sinceMs: number): number =>
+    Math.max(
+      ...world.history.operations
+        .filter(
+          ({ operation, callMs, type }) => operation.f === "set" && callMs >= sinceMs && type !== "open",
+        )
+        .map(({ callMs, returnMs }) => returnMs - callMs),
+    );
+  const [local, others0, calmMs] = [reads("local"), reads("confirmed") + reads("quorum"), world.nowMs];
+  world.run(3_000);
+  const aloneShare = 1 / (1 + (reads("confirmed") + reads("quorum") - others0) / (reads("local") - local));
+  const usualMs = slowestMs(calmMs);
+  world.trace(
+    "scenario",
+    () => `${count} nodes, ${tripMs} ms: ${aloneShare} alone, writes ${Math.round(usualMs)} ms`,
+  );
+  if (aloneShare < 0.99)
+    throw new Violation("availability", `${aloneShare} of calm reads are answered alone`);
+  readers.stop();
+  // Enough writes of the node's keys follow to meet its lease.
+  world.startWorkload({ ...load, firstCaller: 40, callers: 2 * count, pauseMs: 150, weights: { set: 1 } }, [
+    writer,
+  ]);
+
+  const faults: Record<string, () => Heal> = {
+    pause: () => world.sleep([id], "suspended"),
+    cut: () => world.cut([id], others),
+    slow: () => world.network.slowDown(id, 150),
+    crash: () => {
+      world.crash(id);
+      return () => world.restart(id);
+    },
+  };
+  for (const [name, inject] of Object.entries(faults)) {
+    const sinceMs = world.nowMs;
+    const heal = inject();
+    world.run(2_500);
+    const [firstMs, laterMs] = [slowestMs(sinceMs), slowestMs(sinceMs + 1_000)];
+    const failed = world.history.operations.filter(
+      ({ callMs, type }) => callMs >= sinceMs && (type === "fail" || type === "info"),
+    );
+    const text = `${name}: writes take ${Math.round(firstMs)} ms, later ${Math.round(laterMs)} ms; ${failed.length} calls fail`;
+    world.trace("scenario", () => text);
+    const onceMs = name === "crash" ? 100 + 3 * tripMs : DELAY_MS_MAX;
+    if (failed.length > 0 || firstMs > usualMs + onceMs || laterMs > usualMs + 100 + 3 * tripMs)
+      throw new Violation("availability", text);
+    heal();
+    world.run(2_500);
+    world.awaitSettled("the cluster to recover", 60_000);
+  }
+  finish(world);
+}
