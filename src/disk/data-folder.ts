@@ -1,6 +1,6 @@
 // The data folder, where a node keeps its snapshots. Each snapshot is written to a temporary file, synced and
-// atomically renamed, so a file with the final name is complete. The last two are kept. Other files in the
-// folder are left alone.
+// atomically renamed, so a file with the final name is complete. The last two are kept, with their journals
+// (`journal.ts`). Other files in the folder are left alone.
 
 import { constants } from "node:fs";
 import { access, type FileHandle, mkdir, open, readdir, rename, rm } from "node:fs/promises";
@@ -15,7 +15,8 @@ import { SnapshotReader } from "./snapshot-reader.ts";
 
 const SNAPSHOTS_KEPT = 2;
 const NAME = /^snapshot-(\d{16})\.ringhold$/;
-const PART_FILE_NAME = /^snapshot-\d{16}\.ringhold\.part$/;
+const JOURNAL_NAME = /^journal-\d{16}\.changes$/;
+const PART_FILE_NAME = /^(snapshot-\d{16}\.ringhold|journal-\d{16}\.changes)\.part$/;
 
 export interface FolderOwner {
   readonly node: string;
@@ -81,21 +82,20 @@ export class DataFolder {
    * Adds a snapshot and removes the oldest ones. If `write` or the disk fails, the folder is left unchanged.
    *
    * @param wallMs The snapshot's time, used in the file name. It is raised if needed, so that the new file
-   * sorts last.
+   * sorts last. `write` receives the result.
    * @throws {CacheError} ERR_INVALID_OPTION when another node has taken the folder
    */
-  async add(wallMs: number, write: (handle: FileHandle) => Promise<void>): Promise<string> {
+  async add(wallMs: number, write: (handle: FileHandle, stamp: number) => Promise<void>): Promise<string> {
     await this.#confirmOwnership();
     const earlier = await this.#files();
-    const latest = earlier.at(-1);
-    const stamp = Math.max(Math.floor(wallMs), latest === undefined ? 0 : stampOf(latest) + 1);
-    const file = join(this.path, `snapshot-${String(stamp).padStart(16, "0")}.ringhold`);
+    const stamp = Math.max(Math.floor(wallMs), await this.nextStamp());
+    const file = join(this.path, `snapshot-${padded(stamp)}.ringhold`);
     const part = `${file}.part`;
     try {
       const handle = await openDurable(part, "wx", 0o600);
       try {
         await giveToFolderOwner(part);
-        await write(handle);
+        await write(handle, stamp);
         await handle.sync();
       } finally {
         await handle.close();
@@ -111,7 +111,28 @@ export class DataFolder {
     }
     await syncFolder(this.path);
     for (const old of [...earlier, file].slice(0, -SNAPSHOTS_KEPT)) await rm(old, { force: true });
+    const kept = await this.journalsOf(earlier.at(1 - SNAPSHOTS_KEPT) ?? file);
+    for (const old of await this.#journals()) if (!kept.includes(old)) await rm(old, { force: true });
     return file;
+  }
+
+  /** The path of the newest snapshot that this process found or wrote. */
+  get latest(): string | undefined {
+    return this.#latest;
+  }
+
+  /** The paths of the journals with the changes since the snapshot began, oldest first. */
+  async journalsOf(snapshot: string | undefined): Promise<string[]> {
+    return (await this.#journals()).filter((file) => stampOf(file) >= stampOf(snapshot ?? ""));
+  }
+
+  journalFile(stamp: number): string {
+    return join(this.path, `journal-${padded(stamp)}.changes`);
+  }
+
+  /** The lowest stamp that sorts after all snapshots and journals. */
+  async nextStamp(): Promise<number> {
+    return 1 + Math.max(-1, ...[...(await this.#files()), ...(await this.#journals())].map(stampOf));
   }
 
   /** The error to report while another node holds the folder's lock; otherwise `undefined`. */
@@ -141,6 +162,11 @@ export class DataFolder {
   async #files(): Promise<string[]> {
     return (await snapshotNames(this.path)).map((name) => join(this.path, name));
   }
+
+  async #journals(): Promise<string[]> {
+    const names = (await readdir(this.path)).filter((name) => JOURNAL_NAME.test(name));
+    return names.sort().map((name) => join(this.path, name));
+  }
 }
 
 /** The file names of the complete snapshots in the folder, oldest first. */
@@ -157,8 +183,12 @@ function takenOverError(path: string, rival: string): CacheError {
   );
 }
 
+function padded(stamp: number): string {
+  return String(stamp).padStart(16, "0");
+}
+
 function stampOf(file: string): number {
-  return Number(/(\d{16})\.ringhold$/.exec(file)?.[1] ?? 0);
+  return Number(/(\d{16})\.\w+$/.exec(file)?.[1] ?? 0);
 }
 
 async function openIfComplete(
@@ -168,12 +198,6 @@ async function openIfComplete(
   try {
     return await SnapshotReader.open(file);
   } catch (error) {
-    if (error instanceof NewerFormat)
-      throw unusableFolder(
-        file,
-        `${error.message}: run that release, or give this node another folder`,
-        "format",
-      );
     if (!(error instanceof DamagedSnapshot)) throw folderError(file, error);
     onDamaged(file, error.message);
     return undefined;
@@ -200,6 +224,12 @@ const REASONS: Readonly<Record<string, string>> = {
 /** Converts a system error into one that says what is wrong with the folder and what to do. */
 export function folderError(path: string, error: unknown): unknown {
   if (error instanceof CacheError) return error;
+  if (error instanceof NewerFormat)
+    return unusableFolder(
+      path,
+      `${error.message}: run that release, or give this node another folder`,
+      "format",
+    );
   if (error instanceof FolderTaken)
     return unusableFolder(
       path,

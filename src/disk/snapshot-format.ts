@@ -39,8 +39,8 @@ export const FORMAT = 1;
 const MAGIC = Buffer.from("RINGHOLD\r\n\u001a\n", "latin1");
 export const PREAMBLE_BYTES = MAGIC.length + 4;
 
-/** Frame kinds. A number is never reused. */
-export const FRAME = { head: 1, slot: 2, rules: 3, end: 4, uses: 5 } as const;
+/** Frame kinds; `changes` is the journal's. A number is never reused. */
+export const FRAME = { head: 1, slot: 2, rules: 3, end: 4, uses: 5, changes: 6 } as const;
 export const FRAME_HEADER_BYTES = 16;
 export const END_BYTES = FRAME_HEADER_BYTES + 24;
 /** Size limit of a frame's payload. It has room for the largest configurable value plus its key. */
@@ -136,20 +136,30 @@ export class FrameBuffer {
 
   /** Returns the encoded bytes, valid until the next call. Encoding continues in a second buffer. */
   take(): Buffer {
-    const { bytes } = this;
+    const bytes = this.drain();
     const next = this.#taken ?? Buffer.from(new ArrayBuffer(this.#bytes.length));
     this.#taken = this.#bytes;
     this.#bytes = next;
     this.#view = new DataView(next.buffer);
+    return bytes;
+  }
+
+  /** Returns the encoded bytes, valid until the next change. */
+  drain(): Buffer {
+    const { bytes } = this;
     this.#at = 0;
     return bytes;
   }
 
   json(kind: number, value: unknown): void {
-    const text = Buffer.from(JSON.stringify(value), "utf8");
+    this.raw(kind, Buffer.from(JSON.stringify(value), "utf8"));
+  }
+
+  raw(kind: number, payload: Uint8Array): void {
     this.#begin();
-    this.#reserve(text.length);
-    this.#at += text.copy(this.#bytes, this.#at);
+    this.#reserve(payload.length);
+    this.#bytes.set(payload, this.#at);
+    this.#at += payload.length;
     this.#end(kind);
   }
 

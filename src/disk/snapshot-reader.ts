@@ -7,6 +7,7 @@ import { open } from "node:fs/promises";
 import type { InvalidationRules } from "../core/store/invalidation-table.ts";
 import type { Store } from "../core/store/store.ts";
 import { readNow } from "../io/time/clock.ts";
+import { type Frame, FrameReader, readAt, type SnapshotInput } from "./frame-reader.ts";
 import type { MemoryShortage } from "./memory-shortage.ts";
 import {
   checkFormat,
@@ -15,10 +16,8 @@ import {
   END_BYTES,
   FRAME,
   FRAME_HEADER_BYTES,
-  type FrameHeader,
   isIntact,
   PREAMBLE_BYTES,
-  paddedLength,
   readEnd,
   readFrameHeader,
   readJson,
@@ -30,16 +29,6 @@ import {
 } from "./snapshot-format.ts";
 import { parseHead, parseRules, type SnapshotHead } from "./snapshot-metadata.ts";
 import { type DamagedPiece, SlotLoader } from "./snapshot-slot-loader.ts";
-
-/** Bytes per file read. A larger frame is read in one larger chunk. */
-const CHUNK_BYTES = 1024 * 1024;
-
-/** Where a snapshot is read from: the methods of a file handle that the reader uses. */
-export interface SnapshotInput {
-  stat(): Promise<{ readonly size: number }>;
-  read(target: Buffer, offset: number, length: number, position: number): Promise<{ bytesRead: number }>;
-  close(): Promise<void>;
-}
 
 export interface Loaded {
   readonly head: SnapshotHead;
@@ -150,31 +139,6 @@ function readEndFrame(bytes: Buffer): SnapshotEnd {
   }
 }
 
-/** Reads up to `length` bytes at `position`. @param room A buffer to reuse if it is large enough. */
-async function readAt(
-  handle: SnapshotInput,
-  position: number,
-  length: number,
-  room: Buffer<ArrayBuffer> = Buffer.alloc(0),
-): Promise<Buffer<ArrayBuffer>> {
-  const isEnough = room.buffer.byteLength >= paddedLength(length);
-  const bytes = Buffer.from(isEnough ? room.buffer : new ArrayBuffer(paddedLength(length)), 0, length);
-  let filled = 0;
-  while (filled < length) {
-    const { bytesRead } = await handle.read(bytes, filled, length - filled, position + filled);
-    if (bytesRead === 0) break;
-    filled += bytesRead;
-  }
-  return bytes.subarray(0, filled);
-}
-
-/** A frame read from the file. Its `payload` is valid until the next frame is read. */
-interface Frame {
-  readonly header: FrameHeader;
-  readonly payload: Buffer;
-  readonly isIntact: boolean;
-}
-
 function pieceOf({ header, payload, isIntact }: Frame): SlotPiece | DamagedPiece {
   return isIntact ? readSlot(header, payload) : { slot: header.slot, isDamaged: true };
 }
@@ -182,81 +146,6 @@ function pieceOf({ header, payload, isIntact }: Frame): SlotPiece | DamagedPiece
 /** Swallows a {@link DamagedSnapshot} error, so that loading ends at the damage. Rethrows other errors. */
 function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof DamagedSnapshot)) throw error;
-}
-
-interface Chunk {
-  readonly position: number;
-  readonly bytes: Buffer<ArrayBuffer>;
-}
-
-/** Reads frames sequentially, with read-ahead: the next chunk loads while the current one is parsed. */
-class FrameReader {
-  readonly #handle: SnapshotInput;
-  /** The buffered part of the file, which starts at a frame boundary. */
-  #chunk: Chunk;
-  #offset = 0;
-  /** The read-ahead of the next file chunk. It starts at the first frame that is incomplete in `#chunk`. */
-  #next: Promise<Chunk> | undefined;
-
-  constructor(handle: SnapshotInput, position: number) {
-    this.#handle = handle;
-    this.#chunk = { position, bytes: Buffer.alloc(0) };
-  }
-
-  /** The file offset of the next frame. */
-  get at(): number {
-    return this.#chunk.position + this.#offset;
-  }
-
-  /** @throws {DamagedSnapshot} when the frame's header is corrupt or the file is truncated */
-  async next(): Promise<Frame> {
-    if (!this.#has(FRAME_HEADER_BYTES)) await this.#read(FRAME_HEADER_BYTES);
-    const header = readFrameHeader(this.#chunk.bytes, this.#offset);
-    const length = FRAME_HEADER_BYTES + paddedLength(header.length);
-    if (!this.#has(length)) await this.#read(length);
-    const { bytes } = this.#chunk;
-    const start = this.#offset + FRAME_HEADER_BYTES;
-    this.#offset += length;
-    const payload = bytes.subarray(start, start + header.length);
-    return { header, payload, isIntact: isIntact(header, bytes, start) };
-  }
-
-  #has(length: number): boolean {
-    return this.#chunk.bytes.length - this.#offset >= length;
-  }
-
-  /** Buffers at least `length` bytes from the current offset, or throws if the file ends first. */
-  async #read(length: number): Promise<void> {
-    const position = this.at;
-    const free = this.#chunk.bytes;
-    let chunk = await this.#next;
-    if (chunk?.position !== position || chunk.bytes.length < length)
-      chunk = await this.#chunkAt(position, Math.max(length, CHUNK_BYTES), chunk?.bytes);
-    checkFormat(chunk.bytes.length >= length, "is truncated");
-    this.#chunk = chunk;
-    this.#offset = 0;
-    this.#next = undefined;
-    if (chunk.bytes.length < CHUNK_BYTES) return;
-    this.#next = this.#chunkAt(position + completeFramesSize(chunk.bytes), CHUNK_BYTES, free);
-    // Prevents an unhandled rejection. A read error is thrown later, when the chunk is awaited.
-    this.#next.catch(() => {});
-  }
-
-  async #chunkAt(position: number, length: number, room?: Buffer<ArrayBuffer>): Promise<Chunk> {
-    return { position, bytes: await readAt(this.#handle, position, length, room) };
-  }
-}
-
-/** The total size of the complete frames in `bytes`, according to their length fields. */
-function completeFramesSize(bytes: Buffer): number {
-  let at = 0;
-  while (at + FRAME_HEADER_BYTES <= bytes.length) {
-    const length = bytes.readUInt32LE(at + 4);
-    const rest = bytes.length - at - FRAME_HEADER_BYTES;
-    if (length > rest || paddedLength(length) > rest) break;
-    at += FRAME_HEADER_BYTES + paddedLength(length);
-  }
-  return at;
 }
 
 /** Reads the tag and prefix invalidations. Without them, loading could bring back invalidated entries. */

@@ -41,6 +41,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly stopKind?: NodeCore["stopKind"];
   readonly linkGeneration?: number;
   readonly isWarm?: boolean;
+  readonly lastRun?: NodeCore["lastRun"];
   noticeIfSuperseded?: NodeCore["noticeIfSuperseded"];
   standing?: NodeCore["standing"];
   wouldJoin?(clusterId: string, now: Now): boolean;

@@ -380,6 +380,7 @@ export class NodeComponents {
         needsAdmission: options.eviction === "volatile",
       },
       isWarm: () => this.#core.isWarm === true,
+      lastRun: () => this.#core.lastRun,
       generation,
       clusterId: () => this.#core.clusterId,
       standing: () => this.#core.standing?.(readNow()),
@@ -449,6 +450,7 @@ export class NodeComponents {
   #newDriver(logger: NodeLogger, listener: ShellListener): Driver {
     return new Driver(this.#core, {
       now: readNow,
+      persist: () => this.#snapshots?.flushJournal(),
       send: (effect) => this.#peers.send(effect),
       redial: (member, path) => this.#peers.redial(member, path),
       unlink: (hasClients) => {

@@ -8,7 +8,11 @@ import { isPrepared, isRecordKey } from "../core/store/entry.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
+import { folderError } from "../disk/data-folder.ts";
+import { replayJournal } from "../disk/journal-reader.ts";
+import { JournalReplay } from "../disk/journal-replay.ts";
 import { memoryShortageError } from "../disk/memory-shortage.ts";
+import { DamagedSnapshot } from "../disk/snapshot-format.ts";
 import type { SnapshotHead } from "../disk/snapshot-metadata.ts";
 import type { SnapshotReader } from "../disk/snapshot-reader.ts";
 import { monotonicMs, wallMs } from "../io/time/clock.ts";
@@ -31,6 +35,8 @@ export interface OpenSnapshot {
   /** See {@link WarmStart.isOriginal}. */
   readonly isOriginal?: boolean;
   readonly stop: StopKind | undefined;
+  /** The paths of the journals to apply, oldest first. @default none */
+  readonly journals?: readonly string[];
 }
 
 /** What an earlier node has left in a store. */
@@ -40,6 +46,8 @@ export interface Inherited {
 }
 
 const COLD: WarmStart = { clusterId: "", wallMs: 0, members: [], rules: [] };
+/** A smaller store has no room for the longest keys. */
+const TOMBSTONE_BYTES_MIN = 4 * 2 ** 20;
 /** How many slots are searched between two turns of the event loop. */
 const SLOTS_PER_TURN = 256;
 
@@ -68,7 +76,7 @@ export class RestoredStore {
    *
    * @throws {CacheError} ERR_INVALID_OPTION if `memory` is too small for the entries that may not be evicted
    */
-  async load({ reader, stop: recorded, isOriginal = false }: OpenSnapshot): Promise<void> {
+  async load({ reader, stop: recorded, isOriginal = false, journals = [] }: OpenSnapshot): Promise<void> {
     const { logger } = this.#setup;
     const beganMs = monotonicMs();
     const loaded = await reader.load(this.store).finally(() => reader.close());
@@ -83,6 +91,35 @@ export class RestoredStore {
       logger.error(shortage, "the system refused memory: locks or pinned entries of the snapshot are lost");
     const stop = recorded === "clean" && (slotsDamaged > 0 || shortage !== undefined) ? undefined : recorded;
     this.#setWarm({ head, stop }, { rules, preparedKeys, isOriginal });
+    if (journals.length > 0) await this.#replay(journals);
+  }
+
+  /** Removes the entries that have changed since the snapshot. If that is unknown, it counts as outlived. */
+  async #replay(journals: readonly string[]): Promise<void> {
+    const { options, hashes, logger } = this.#setup;
+    // As many tombstones as the node's own store keeps.
+    const room = {
+      bytesMax: Math.max(TOMBSTONE_BYTES_MIN, Math.floor(options.memoryBytes / 10)),
+      tombstoneShare: 0.5,
+    };
+    const replay = new JournalReplay(this.store, new SegmentStore(room, hashes));
+    let { stop } = this.warm;
+    for (const file of journals) {
+      try {
+        await replayJournal(file, replay);
+      } catch (error) {
+        if (!(error instanceof DamagedSnapshot)) throw folderError(file, error);
+        stop = "outlived";
+        const facts = { file, reason: error.message };
+        logger.error(
+          facts,
+          "a journal is incomplete: the snapshot is not served without other nodes' copies",
+        );
+      }
+    }
+    replay.forgetIntents(this.warm.preparedKeys ?? []);
+    logger.info({ changes: replay.changes }, "journal applied: keys changed since the snapshot are removed");
+    this.warm = { ...this.warm, stop, crash: replay };
   }
 
   /** Prepares the store for another node, with the same store options. Without `inherited`, empties it. */

@@ -1,17 +1,21 @@
 // A node's snapshots: the last one is loaded before the node listens, others are written periodically, when
 // an operator asks, and when the node stops. A failed snapshot never stops a node from serving: it shows in
-// the log, status and metrics, and the next one runs on schedule.
+// the log, status and metrics, and the next one runs on schedule. Between snapshots, a journal records which keys
+// change (`disk/journal.ts`).
 
+import { rm } from "node:fs/promises";
 import { formatAddress } from "../base/connection/address.ts";
 import { CacheError } from "../base/errors.ts";
 import type { NodeCore } from "../core/node-core.ts";
 import { mayBeBackup, type StopKind } from "../core/shared/warm-start.ts";
 import type { SnapshotsStatus } from "../core/status.ts";
 import { DataFolder, folderError } from "../disk/data-folder.ts";
+import { Journal } from "../disk/journal.ts";
+import { isBackupJournal } from "../disk/journal-reader.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { readStopRecord, writeStopRecord } from "../disk/stop-record.ts";
 import { monotonicMs, readNow } from "../io/time/clock.ts";
-import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
+import { clearInterval, clearTimeout, setInterval, setTimeout } from "../io/time/real-timers.ts";
 import { type KeptPlace, PlaceKeeper } from "./links/place-keeper.ts";
 import { knownAddress } from "./node-name.ts";
 import type { NodeLogger } from "./observability/logger.ts";
@@ -19,6 +23,15 @@ import type { ResolvedNodeOptions } from "./options.ts";
 import type { OpenSnapshot, RestoredStore, SnapshotsSetup } from "./restored-store.ts";
 
 const STOPPING = "This node is stopping, and will write a final snapshot";
+/** How much of the journal a loss of power can cost. */
+const SYNC_MS = 1_000;
+/** The journal may grow as large as `memory`, or to this size: about a million changes. */
+const JOURNAL_BYTES_MIN = 32 * 2 ** 20;
+/** A journal this full brings the next snapshot forward, or makes the current one go on at full speed. */
+const JOURNAL_SHARE_DUE = 0.5;
+
+/** Who asked for a snapshot. */
+type Occasion = "periodic" | "operator" | "stop";
 
 type Setup = SnapshotsSetup & Pick<KeptPlace, "credentials">;
 
@@ -39,6 +52,8 @@ export class Snapshots {
   readonly #options: ResolvedNodeOptions;
   readonly #logger: NodeLogger;
   readonly #credentials: Setup["credentials"];
+  readonly #journal: Journal;
+  #syncTimer: NodeJS.Timeout | undefined;
   /** How the node that wrote the loaded file stopped. */
   #previousStop: StopKind | undefined;
   #source: SnapshotSource | undefined;
@@ -52,7 +67,9 @@ export class Snapshots {
   #resuming: Promise<void> | undefined;
   #writtenTotal = 0;
   #failuresTotal = 0;
-  /** The error message of the last snapshot attempt; `undefined` if it succeeded. */
+  /** Whether the last snapshot failed. */
+  #hasFailed = false;
+  /** Why the last snapshot failed, or its journal was given up. */
   #problem: string | undefined;
   /** Aborted when the node stops. */
   readonly #abort = new AbortController();
@@ -63,6 +80,12 @@ export class Snapshots {
     this.#restored = restored;
     this.#options = options;
     this.#logger = logger;
+    this.#journal = new Journal({
+      folder,
+      store: restored.store,
+      bytesMax: Math.max(JOURNAL_BYTES_MIN, options.memoryBytes),
+      onGivenUp: (cause, isRecorded) => this.#journalGivenUp(cause, isRecorded),
+    });
   }
 
   /**
@@ -80,12 +103,19 @@ export class Snapshots {
         snapshots.#previousStop = restored.warm.stop;
       } else await newest?.reader.close();
       // From now on this node may acknowledge writes that the snapshot lacks.
+      if (newest !== undefined) await snapshots.#resumeJournal(newest.reader.head.wallMs);
       if ((await readStopRecord(folder.path)) === "clean") await writeStopRecord(folder.path, undefined);
       return snapshots;
     } catch (error) {
       await folder.close();
-      throw error;
+      throw folderError(folder.path, error);
     }
+  }
+
+  async #resumeJournal(snapshotMs: number): Promise<void> {
+    await this.#journal.begin(await this.#folder.nextStamp());
+    if (this.#restored.warm.wallMs > snapshotMs)
+      this.#journal.giveUp(new Error("The entries have changed while no node used this folder"));
   }
 
   async #load(snapshot: OpenSnapshot): Promise<void> {
@@ -125,6 +155,27 @@ export class Snapshots {
   start(source: SnapshotSource): void {
     this.#source = source;
     this.#schedule();
+    this.#syncTimer = setInterval(() => this.#reviewJournal(), SYNC_MS).unref();
+  }
+
+  /** Call after the store has changed, before any message leaves the node. */
+  flushJournal(): void {
+    this.#journal.flush();
+  }
+
+  #reviewJournal(): void {
+    if (this.#folder.takeoverError !== undefined) return void this.#journal.close();
+    this.#journal.sync();
+    // After a failure, the snapshot waits for its turn.
+    const isDue = this.#journal.share > JOURNAL_SHARE_DUE && !this.#hasFailed;
+    if (isDue && this.#options.snapshotEveryMs > 0) this.#maybeBeginPeriodic();
+  }
+
+  #journalGivenUp(cause: unknown, isRecorded: boolean): void {
+    const result = isRecorded ? "this node's snapshot is not served" : "old values can return";
+    const text = `until the next snapshot, ${result} after a crash of all nodes`;
+    this.#problem = `The journal has stopped: ${text}`;
+    this.#logger[isRecorded ? "warn" : "error"]({ err: cause }, `the journal has stopped: ${text}`);
   }
 
   /** Call once the node serves again. Its snapshot is then no further behind than a periodic one. */
@@ -143,7 +194,7 @@ export class Snapshots {
     this.#periodic?.abort();
     this.#next ??= Promise.resolve(this.#writing).then(() => {
       this.#next = undefined;
-      return this.#begin(this.#abort.signal);
+      return this.#begin("operator", this.#abort.signal);
     });
     return this.#next;
   }
@@ -153,9 +204,11 @@ export class Snapshots {
     this.#abort.abort();
     this.#periodic?.abort();
     clearTimeout(this.#timer);
+    clearInterval(this.#syncTimer);
     const keeper = lineage !== undefined && stop === "outlived" ? this.#keepPlace(lineage) : undefined;
     await this.#writing;
     await this.#resuming;
+    await this.#journal.close();
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
     keeper?.stop();
     // A node that never ran leaves the record of the stop before it.
@@ -176,7 +229,7 @@ export class Snapshots {
 
   async #writeLast(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
     try {
-      await this.#write(lineage, { shouldThrottle: () => false });
+      await this.#write(lineage, "stop", { shouldThrottle: () => false });
       return undefined;
     } catch (cause) {
       const message = `Node ${this.#options.name} stopped without its last snapshot: ${this.#problem}`;
@@ -184,31 +237,38 @@ export class Snapshots {
     }
   }
 
+  /** The interval counts from the end of any snapshot, which leaves an operator the time to copy a backup. */
   #schedule(): void {
     const { snapshotEveryMs } = this.#options;
+    clearTimeout(this.#timer);
     // Schedule nothing once the node is stopping, because another node may then take over the data folder.
     if (snapshotEveryMs === 0 || this.#abort.signal.aborted) return;
     this.#timer = setTimeout(() => {
-      if (this.#source?.lineage !== undefined && this.#writing === undefined) {
-        this.#periodic = new AbortController();
-        void this.#begin(this.#periodic.signal);
-      }
-      void Promise.resolve(this.#writing).then(() => this.#schedule());
+      this.#schedule();
+      this.#maybeBeginPeriodic();
     }, snapshotEveryMs).unref();
   }
 
-  #begin(signal: AbortSignal): Promise<Written> {
-    const shouldThrottle = (): boolean => this.#source?.isServing() ?? false;
-    const written = this.#write(this.#source?.lineage, { shouldThrottle, signal });
+  #maybeBeginPeriodic(): void {
+    if (this.#source?.lineage === undefined || this.#writing !== undefined) return;
+    this.#periodic = new AbortController();
+    void this.#begin("periodic", this.#periodic.signal);
+  }
+
+  #begin(occasion: Occasion, signal: AbortSignal): Promise<Written> {
+    const shouldThrottle = (): boolean =>
+      this.#journal.share <= JOURNAL_SHARE_DUE && this.#source?.isServing() === true;
+    const written = this.#write(this.#source?.lineage, occasion, { shouldThrottle, signal });
     // `#write` has already logged and counted any failure.
     const ended = (): void => {
       this.#writing = undefined;
+      this.#schedule();
     };
     this.#writing = written.then(ended, ended);
     return written;
   }
 
-  async #write(lineage: NodeCore["lineage"], options: WriteOptions): Promise<Written> {
+  async #write(lineage: NodeCore["lineage"], occasion: Occasion, options: WriteOptions): Promise<Written> {
     const isStopping = () => options.signal?.aborted === true;
     if (isStopping()) throw new Error(STOPPING);
     if (lineage === undefined) throw new Error("This node is not in sync yet: the previous snapshot is kept");
@@ -217,7 +277,8 @@ export class Snapshots {
     const { name: node, cluster } = this.#options;
     let written: Written | undefined;
     try {
-      await this.#folder.add(wallMs, async (handle) => {
+      await this.#folder.add(wallMs, async (handle, stamp) => {
+        if (occasion !== "stop") await this.#journal.begin(stamp, { isBackup: occasion === "operator" });
         const { clusterId: genesisId, members } = lineage;
         const head = { genesisId, members, cluster, node, wallMs, folderId: this.#folder.id };
         written = await writeSnapshot(handle, { store: this.#restored.store, head }, options);
@@ -229,7 +290,8 @@ export class Snapshots {
       throw failure;
     }
     this.#writtenTotal++;
-    this.#problem = undefined;
+    this.#hasFailed = false;
+    if (!this.#journal.isGivenUp) this.#problem = undefined;
     const ms = Math.round(monotonicMs() - beganMs);
     this.#logger.info({ ...written, ms }, "snapshot written");
     return written!; // `add` has called what sets it
@@ -237,6 +299,7 @@ export class Snapshots {
 
   #failed(error: unknown): void {
     this.#failuresTotal++;
+    this.#hasFailed = true;
     this.#problem = error instanceof Error ? error.message : String(error);
     this.#logger.error({ err: error }, "snapshot failed");
   }
@@ -253,5 +316,15 @@ async function openNewest(
   });
   const recorded = await readStopRecord(folder.path);
   const stop = recorded === "clean" && !isNewest ? undefined : recorded;
-  return reader && { reader, stop, isOriginal: reader.head.folderId === folder.id };
+  if (reader === undefined) return undefined;
+  const journals = stop === "clean" ? [] : await journalsToApply(folder, reader.file);
+  return { reader, stop, journals, isOriginal: reader.head.folderId === folder.id };
+}
+
+/** A backup is restored whole, so the journals that were copied with it are deleted, the telling one last. */
+async function journalsToApply(folder: DataFolder, snapshot: string): Promise<readonly string[]> {
+  const files = await folder.journalsOf(snapshot);
+  if (files[0] === undefined || !(await isBackupJournal(files[0]))) return files;
+  for (const file of files.toReversed()) await rm(file);
+  return [];
 }

@@ -9,6 +9,9 @@
 // until it has been compared with enough other replicas (repair/replica-warm-up.ts). Anti-entropy later
 // compares the slot with the remaining replicas.
 //
+// After a crash, the journal has removed the changed entries. Its tombstones are stored only when a slot counts
+// as a copy, and then outdate the values of replicas that missed those changes (`disk/journal-replay.ts`).
+//
 // A snapshot that may be a backup keeps its members' places, but not their addresses. A node that dialled
 // them would merge with the original cluster, and take the names of its members.
 
@@ -16,12 +19,21 @@ import { unknownAddress } from "../../base/connection/address.ts";
 import { familyOf, restartedId } from "../../base/connection/cluster-id.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import type { PurgeHistory } from "../eviction/purge-history.ts";
+import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import { isSnapshotTrusted } from "../replica/copy-trust-rules.ts";
-import { type FormerMember, mayBeBackup, type StopKind, type WarmStart } from "../shared/warm-start.ts";
-import type { Store } from "../store/store.ts";
+import {
+  type FormerMember,
+  type LastRun,
+  mayBeBackup,
+  type StopKind,
+  type WarmStart,
+} from "../shared/warm-start.ts";
+import type { MergeOptions, Store } from "../store/store.ts";
 
 const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
+const ANY_VERSION: MergeOptions = Object.freeze({ cold: true, belowFloor: true });
 
 /** Keeps or drops the snapshot's data once the cluster and the ring are known. */
 export class SnapshotRestoreState {
@@ -29,6 +41,7 @@ export class SnapshotRestoreState {
   /** With one replica, no other node has gone on with this node's keys. */
   readonly #isOnlyCopy: boolean;
   #warm: WarmStart | undefined;
+  readonly #hasJournaledLocks: boolean;
   /**
    * Keys that hold a write of an unfinished transaction, from the snapshot or copied from a peer. The node
    * resumes those transactions once it is in sync.
@@ -40,10 +53,20 @@ export class SnapshotRestoreState {
   #isRestoring: boolean;
   /** Whether all nodes have restarted together with this one. Reset once all members are in sync. */
   isFullRestart = false;
+  /** Whether that restart has several members, and follows the crash of one. */
+  isAfterCrash = false;
   /**
-   * Whether the only copy has crashed in a running cluster, and so lacks the locks taken since its snapshot.
+   * Whether this node has crashed and all other members have stopped cleanly, so that they have every write.
+   * Where its tombstones have become floors, its copy would cost them their recent entries.
    */
-  mayLackLocks = false;
+  #isSpare = false;
+  /** Whether members that are still awaited may yet make this node's copy a spare one. */
+  isUndecided = false;
+  #hasLostLocks = false;
+  /** See {@link CrashChanges.tombstones}. Released when the restore ends. */
+  #tombstones: Store | undefined;
+  /** After a crash: a 1 for each slot of which the snapshot or the journal knew anything. */
+  readonly #wasHeld: Uint8Array | undefined;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
   constructor(
@@ -53,8 +76,11 @@ export class SnapshotRestoreState {
   ) {
     this.#isOnlyCopy = replicas === 1;
     this.#store = store;
-    this.#warm =
-      warm !== undefined && mayBeBackup(warm, { writer: id, address }) ? withoutAddresses(warm) : warm;
+    const kept = warm && { ...warm, crash: undefined };
+    this.#warm = kept && mayBeBackup(kept, { writer: id, address }) ? withoutAddresses(kept) : kept;
+    this.#tombstones = warm?.crash?.tombstones;
+    this.#wasHeld = this.#tombstones && heldSlots([store, this.#tombstones]);
+    this.#hasJournaledLocks = warm?.crash?.hasLocks === true;
     this.preparedKeys = new Set(warm?.preparedKeys);
     this.#isKept = (warm?.clusterId ?? "") !== "";
     this.#isRestoring = this.#isKept;
@@ -76,7 +102,57 @@ export class SnapshotRestoreState {
 
   /** Whether the loaded data counts as a copy that can vouch for its slots. */
   get isTrusted(): boolean {
-    return this.#isRestoring && isSnapshotTrusted(this.stop, this.isFullRestart || this.#isOnlyCopy);
+    return (
+      this.#isRestoring &&
+      !this.#isSpare &&
+      isSnapshotTrusted(this.stop, this.isFullRestart || this.#isOnlyCopy)
+    );
+  }
+
+  /** Whether locks may be lost that are still held. Any member may coordinate one that it never stored. */
+  get mayLackLocks(): boolean {
+    return this.#hasLostLocks || this.isAfterCrash;
+  }
+
+  /** Notes how the members have started. Call when the membership may have changed. */
+  review(cluster: LiveClusterView, areMembersAwaited: boolean): void {
+    this.isFullRestart ||= cluster.isFullRestart;
+    this.isUndecided = false;
+    if (!this.isFullRestart) return;
+    const others = cluster.ringMemberIds().filter((id) => id !== cluster.self);
+    const runs = others.map((id) => cluster.lastRunOf(id));
+    this.isAfterCrash ||= others.length > 0 && [this.lastRun, ...runs].includes("crashed");
+    if (this.lastRun !== "crashed" || this.#isOnlyCopy || !runs.includes("clean")) return;
+    const cleanCount = runs.filter((run) => run === "clean").length;
+    this.#isSpare ||= cleanCount >= Math.max(others.length, this.formerMembers.length - 1);
+    this.isUndecided = !this.#isSpare && areMembersAwaited && others.some((id) => !cluster.isUsable(id));
+  }
+
+  /** `undefined` if other nodes went on, if the snapshot has no journal, and after the restore. */
+  get lastRun(): LastRun | undefined {
+    if (this.stop === "clean") return "clean";
+    return this.#isRestoring && this.stop === undefined && this.#wasHeld !== undefined
+      ? "crashed"
+      : undefined;
+  }
+
+  /**
+   * Returns whether the loaded data counts as a copy of the slot, which is not in sync. If so, first stores
+   * the journal's tombstones.
+   */
+  maybeOffer(
+    slot: Slot,
+    { slots, purges }: { slots: SlotStates; purges: PurgeHistory },
+    wallMs: number,
+  ): boolean {
+    const tombstones = this.#tombstones;
+    if (!this.isTrusted || tombstones === undefined) return this.isTrusted;
+    for (const tombstone of tombstones.entries(slot)) this.#store.merge(slot, tombstone, wallMs, ANY_VERSION);
+    this.#store.raiseFloor(slot, tombstones.floor(slot));
+    tombstones.drop(slot);
+    purges.loaded(slot);
+    // A replica that stands in for an absent one has seen none of the slot's changes.
+    return this.#wasHeld?.[slot] === 1 || (slots.isWarming(slot) && !slots.isGained(slot));
   }
 
   /** The ID of the cluster that wrote the snapshot; "" without one. */
@@ -103,7 +179,8 @@ export class SnapshotRestoreState {
   belongTo(clusterId: string): void {
     if (!this.#isKept || this.#warm === undefined) return;
     if (familyOf(clusterId) === familyOf(this.#warm.clusterId)) {
-      this.mayLackLocks = this.#isOnlyCopy && this.#warm.stop === undefined && !this.predates(clusterId);
+      const isLostInService = this.#isOnlyCopy && this.#warm.stop === undefined && !this.predates(clusterId);
+      this.#hasLostLocks = isLostInService || (this.#hasJournaledLocks && this.predates(clusterId));
       for (const rules of this.#warm.rules) this.#store.invalidate(rules);
       // The nodes that went on may not have restarted, and only they know which entries are out of date.
       if (this.#warm.stop === "outlived" && this.predates(clusterId)) this.#dropEntries();
@@ -114,12 +191,14 @@ export class SnapshotRestoreState {
   }
 
   #dropEntries(): void {
+    this.#tombstones = undefined;
     for (let slot = 0; slot < SLOT_COUNT; slot++) this.#store.drop(slot as Slot);
   }
 
   /** Notes that the snapshot no longer applies. The caller removes its entries from the store. */
   discard(): void {
     this.#warm = undefined;
+    this.#tombstones = undefined;
     this.#isKept = false;
     this.#isRestoring = false;
   }
@@ -127,6 +206,7 @@ export class SnapshotRestoreState {
   /** Ends the restore from the snapshot, because all ring members now hold their slots. */
   settled(): void {
     this.isFullRestart = false;
+    this.#tombstones = undefined;
     this.#isRestoring = false;
   }
 
@@ -136,6 +216,12 @@ export class SnapshotRestoreState {
     this.#isKept = false;
     for (const slot of slots) states.flagForRepair(slot);
   }
+}
+
+function heldSlots(stores: readonly Store[]): Uint8Array {
+  return new Uint8Array(SLOT_COUNT).map((_, slot) =>
+    Number(stores.some((store) => store.newest(slot as Slot) + store.floor(slot as Slot) > 0)),
+  );
 }
 
 function withoutAddresses(warm: WarmStart): WarmStart {

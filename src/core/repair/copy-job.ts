@@ -70,6 +70,8 @@ interface WarmUpJob extends ReplicaJob {
   readonly kind: "warmUp";
   /** Whether to copy the data that members loaded from snapshots, even from members that are not in sync. */
   readonly isOfLoaded?: boolean;
+  /** Called before the slot is first pulled. */
+  begin?(slot: Slot): void;
   /** Whether the job follows a ring change, so that a repeated request moves its slot ahead. */
   readonly isPlanned?: boolean;
   /** Whether a copy from this member counts towards the `needed` number of copies. Default: always. */
@@ -94,6 +96,7 @@ export function resolveCopyJob(job: CopyJob): ResolvedCopyJob {
     waitsForFilling: () => job.kind === "antiEntropy",
     waitsForLeft: () => false,
     isUrgent: () => false,
+    begin: () => {},
     done: () => {},
     ...job,
   };

@@ -5,16 +5,17 @@ import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { StopKind } from "../shared/warm-start.ts";
 
 /**
- * Whether these copies together have every acknowledged write, because they overlap every write quorum. After
- * a restart of all nodes, any copy is accepted: the snapshots are all that is left.
+ * Whether these copies together have every acknowledged write, because they overlap every write quorum.
  *
  * @param copies.trusted In-sync replicas, and snapshots that {@link isSnapshotTrusted} accepts.
+ * @param isAnyFinal Whether all nodes have restarted, and one copy is no crashed node's: a node that stops
+ * cleanly has missed nothing, and a backup is meant to be restored.
  */
 export function canVouch(
   copies: { readonly trusted: number; readonly replicas: number },
-  isFullRestart = false,
+  isAnyFinal = false,
 ): boolean {
-  return copies.trusted >= (isFullRestart ? 1 : sourcesNeeded(copies.replicas));
+  return copies.trusted >= (isAnyFinal ? 1 : sourcesNeeded(copies.replicas));
 }
 
 /** Whether a loaded snapshot counts as a copy. `stop` is `undefined` after a crash. */

@@ -4,6 +4,7 @@
 
 import { configuredPlace, type MemberRecord } from "../messages/members.ts";
 import type { InvalidationRules } from "../store/invalidation-table.ts";
+import type { Store } from "../store/store.ts";
 
 /** A ring member at the time of the snapshot. */
 export interface FormerMember
@@ -17,6 +18,17 @@ export interface FormerMember
  * to go on. `outlived`: other nodes went on, so its snapshot may be behind by any number of writes.
  */
 export type StopKind = "clean" | "outlived";
+
+/** What a restoring node tells its peers about the end of its previous run. */
+export type LastRun = "clean" | "crashed";
+
+/** What a crashed node's journal says beyond the entries that it has removed (`disk/journal-replay.ts`). */
+export interface CrashChanges {
+  /** A tombstone for each key that has changed since the snapshot, or else a floor for its slot. */
+  readonly tombstones: Store;
+  /** Whether a lock was taken or renewed since the snapshot. */
+  readonly hasLocks: boolean;
+}
 
 /** The cluster ID, ring, invalidations and open transactions recorded in a snapshot. */
 export interface WarmStart {
@@ -32,6 +44,8 @@ export interface WarmStart {
   readonly preparedKeys?: readonly string[];
   /** How the node that wrote the snapshot stopped; `undefined` after a crash. */
   readonly stop?: StopKind | undefined;
+  /** Set after a crash, unless the snapshot is a backup or has no journal, as up to 0.10.0. */
+  readonly crash?: CrashChanges | undefined;
   /** Whether the entries are known not to come from a copy of the folder. @default false */
   readonly isOriginal?: boolean;
 }

@@ -99,6 +99,7 @@ import {
   type StoreWatch,
   type WalkPosition,
 } from "./store.ts";
+import type { StoreJournal } from "./store-journal.ts";
 import { StoreMemory } from "./store-memory.ts";
 import { StoredCollections } from "./stored-collections.ts";
 import type { StoredKind, UnevictableUsage } from "./unevictable-budget.ts";
@@ -138,6 +139,7 @@ export class SegmentStore implements Store {
   readonly #hashes: Hashes;
   #listener = NO_LISTENER;
   #observer: KeyObserver | undefined;
+  #journal: StoreJournal | undefined;
   /**
    * The current epoch, which {@link reportNextReads} advances. Once an entry's use count is at its maximum,
    * the listener is told of only one read of that entry per epoch.
@@ -198,7 +200,9 @@ export class SegmentStore implements Store {
         if (this.#table.dueOf(ref) === 0 && this.#isCollection(ref))
           this.#persistentCollectionEvictionsTotal++;
         this.#notifyGone(ref, "evict");
-        this.#notePurged(this.#hashedVersionOf(ref));
+        const evicted = this.#hashedVersionOf(ref);
+        this.#journal?.removed(evicted.slot, this.#table.keyOf(ref), evicted);
+        this.#notePurged(evicted);
       },
       onIdle: (ref) => {
         const { slot, hash } = this.#hashedVersionOf(ref);
@@ -302,6 +306,10 @@ export class SegmentStore implements Store {
     this.#observer = observer;
   }
 
+  setJournal(journal: StoreJournal | undefined): void {
+    this.#journal = journal;
+  }
+
   #merge(slot: Slot, entry: Entry, wallMs: number, options: MergeOptions | undefined): MergeResult {
     this.#wallMs = wallMs;
     const held = this.#find(slot, entry.key);
@@ -327,13 +335,16 @@ export class SegmentStore implements Store {
       const tombstone =
         entry.value === undefined || isExpiredNow ? tombstoneOf(entry) : invalidatedEntryOf(entry);
       this.#storeTombstone({ slot, hash, entry: tombstone, held }, dropAt);
+      this.#journal?.stored(slot, tombstone);
       if (this.#watch.watches(slot)) this.#watch.changed(slot, entry);
       return STORED;
     }
     const arrival = { slot, hash, entry, held };
     const result =
       patch === undefined ? this.#storeValue(arrival, options) : this.#storePatch(arrival, patch);
-    if (result === STORED && this.#watch.watches(slot)) this.#watch.changed(slot, entry);
+    if (result !== STORED) return result;
+    this.#journal?.stored(slot, entry);
+    if (this.#watch.watches(slot)) this.#watch.changed(slot, entry);
     return result;
   }
 
@@ -405,7 +416,9 @@ export class SegmentStore implements Store {
     const ref = this.#find(slot, key);
     if (ref === 0) return;
     this.#foundSlot = NO_SLOT;
-    this.raiseFloor(slot, this.#table.versionOf(ref).version);
+    const discarded = this.#table.versionOf(ref);
+    this.raiseFloor(slot, discarded.version);
+    this.#journal?.removed(slot, key, discarded);
     this.#notifyGone(ref, "delete");
     this.#table.remove(ref);
   }
@@ -458,6 +471,7 @@ export class SegmentStore implements Store {
     if (version >= ledger.newest(slot) && ledger.locks[slot] === 0) this.#removeAll(slot);
     else this.#removeUpTo(slot, version);
     ledger.raiseCleared(slot, version);
+    this.#journal?.cleared(slot, version);
     if (this.#watch.watches(slot)) this.#watch.cleared(slot);
     this.#observer?.cleared(slot);
     return before - ledger.valuesIn(slot);
@@ -519,6 +533,7 @@ export class SegmentStore implements Store {
   drop(slot: Slot): void {
     this.#foundSlot = NO_SLOT;
     if (this.count(slot) > 0) this.#reclaimer.slotDropped();
+    this.#journal?.dropped(slot);
     this.#removeAll(slot);
     this.#table.ledger.resetFloors(slot);
   }
@@ -529,6 +544,7 @@ export class SegmentStore implements Store {
     for (const [prefix, version] of rules.prefixes)
       if (prefix === "" || isDatabasePrefix(prefix)) this.#table.noteFlushed(databaseOf(prefix), version);
     this.#sweeper.invalidated();
+    this.#journal?.invalidated(rules);
     this.#watch.invalidated(rules);
     return true;
   }

@@ -27,6 +27,7 @@ import type { EntryVersion } from "./entry.ts";
 import type { Fingerprints } from "./fingerprints.ts";
 import type { InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
 import type { PackedEntry } from "./packed-entry.ts";
+import type { StoreJournal } from "./store-journal.ts";
 import type { UnevictableUsage } from "./unevictable-budget.ts";
 
 /** The largest share of the memory budget that {@link Store.reserve} sets aside. */
@@ -258,6 +259,9 @@ export interface Store {
 
   /** Sets or removes the observer of keys. */
   observe(observer: KeyObserver | undefined): void;
+
+  /** Sets or removes the journal. */
+  setJournal(journal: StoreJournal | undefined): void;
 
   /** The 32-bit hash, signed, by which replicas name the key to each other. */
   hashOf(key: string): number;

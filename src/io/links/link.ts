@@ -5,6 +5,7 @@
 
 import type { Grants } from "../../base/connection/acl-grants.ts";
 import type { Message, Path } from "../../core/messages/message.ts";
+import type { LastRun } from "../../core/shared/warm-start.ts";
 import type { ClusterStanding } from "../../core/state-machine.ts";
 import type { LinkLimits } from "../../wire/limits.ts";
 import type { SecretBytes, SecretList } from "../security/auth-proofs.ts";
@@ -28,6 +29,8 @@ export interface LocalIdentity {
   readonly replicas: number;
   /** Whether the node has loaded a snapshot. @default false */
   readonly isWarm?: boolean;
+  /** How the run that wrote this snapshot ended. @default unknown */
+  readonly lastRun?: LastRun | undefined;
   /** Whether clients must send every write to a coordinator, which checks it against the memory quota. */
   readonly needsAdmission?: boolean;
   /** What a node says about its cluster, in case the peer is in another one. */

@@ -55,6 +55,7 @@ export interface LinkEndpointPorts {
   clusterId(): string;
   generation(): number;
   isWarm(): boolean;
+  lastRun(): LocalIdentity["lastRun"];
   standing(): LocalIdentity["standing"];
   /** Called with each authenticated incoming connection. Returns the handlers for its messages. */
   accept(link: Link): LinkHandlers;
@@ -186,6 +187,7 @@ export class LinkEndpoint {
       generation: this.#ports.generation(),
       clusterId: this.#ports.clusterId(),
       isWarm: this.#ports.isWarm(),
+      lastRun: this.#ports.lastRun(),
       standing: this.#ports.standing(),
     };
   }

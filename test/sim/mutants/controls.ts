@@ -21,6 +21,7 @@ import { COMPARISON_MUTANTS } from "./comparison-mutants.ts";
 import { COPY_MUTANTS } from "./copy-mutants.ts";
 import { HEAD_MUTANTS } from "./head-mutants.ts";
 import { INVALIDATION_MUTANTS } from "./invalidation-mutants.ts";
+import { JOURNAL_MUTANTS } from "./journal-mutants.ts";
 import { LAYOUT_MUTANTS } from "./layout-mutants.ts";
 import { LEASE_MUTANTS } from "./lease-mutants.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
@@ -618,6 +619,7 @@ export const CONTROLS: readonly Control[] = [
   ...BUDGET_MUTANTS,
   ...COLLECTION_MUTANTS,
   ...COMPARISON_MUTANTS,
+  ...JOURNAL_MUTANTS,
   ...COPY_MUTANTS,
   ...HEAD_MUTANTS,
   ...LAYOUT_MUTANTS,

@@ -42,6 +42,10 @@ export class WrappedNode implements NodeMachine {
     return this.core.isWarm;
   }
 
+  get lastRun() {
+    return this.core.lastRun;
+  }
+
   noticeIfSuperseded(peer: NodeBoot, isLaterLinked: boolean) {
     return this.core.noticeIfSuperseded?.(peer, isLaterLinked);
   }

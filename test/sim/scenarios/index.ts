@@ -14,6 +14,7 @@ import { deaths } from "./deaths.ts";
 import { eviction } from "./eviction.ts";
 import { asyncOrder, readTakeover } from "./first-replica.ts";
 import { formation } from "./formation.ts";
+import { fullCrash } from "./full-crash.ts";
 import { gray } from "./gray.ts";
 import { hotKeys } from "./hot-keys.ts";
 import { INVALIDATION_SCENARIOS } from "./invalidation.ts";
@@ -81,6 +82,7 @@ export const SCENARIOS: readonly Scenario[] = [
   rollingCrash,
   fullRestart,
   warm,
+  fullCrash,
   warmTransfers,
   warmResize,
   warmOneByOne,

@@ -58,7 +58,7 @@ export const oldSnapshots: Scenario = {
     for (let round = 0; round < 3; round++) {
       world.run(2_500);
       const node = chance.pick(world.running)!;
-      const old = node.disk.slice(-1);
+      const old = node.backup().slice(-1);
       change();
       world.run(chance.pick([100, 3_000])!);
       if (chance.chance(0.5)) world.stop(node.id);

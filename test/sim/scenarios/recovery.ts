@@ -111,7 +111,7 @@ const staleDisk = incident(
     platform.startOn(THREE);
     const [away, ...rest] = it.begin();
     const isStopped = chance.chance(0.4);
-    const disks = rest.map((id) => (isStopped || chance.chance(0.3) ? [] : [...world.node(id).disk]));
+    const disks = rest.map((id) => (isStopped || chance.chance(0.3) ? [] : world.node(id).backup()));
     if (isStopped) platform.stop([away!]);
     else platform.partition([away!]);
     it.pass(chance.pick([2_000, 12_000, 50_000])!);

@@ -148,24 +148,24 @@ function stopAll(world: World, chance: Prng): void {
   startAll(world, chance);
 }
 
-/** Crashes all nodes at once, and restarts them. Writes since the last snapshots may be lost. */
+/** Crashes all nodes at once, and restarts them. Keys written since the last snapshots may be absent. */
 function killAll(world: World, chance: Prng): void {
   for (const id of NODES) world.crash(id, chance.chance(0.5));
-  // Let replies in flight arrive. The writes that they acknowledge may be lost as well.
+  // Let replies in flight arrive.
   world.run(100);
-  const harmed = chance.pick(NODES)!;
-  const others = NODES.filter((id) => id !== harmed);
-  world.forgetSince(Math.min(...others.map((id) => world.node(id).disk.at(-1)?.beganMs ?? 0)));
-  harmDisk(world, harmed, chance);
+  harmDisk(world, chance.pick(NODES)!, chance);
   const saved = NODES.filter((id) => world.node(id).disk.length > 0);
+  const oldestMs = Math.min(...saved.map((id) => world.node(id).disk.at(-1)!.beganMs));
+  const mayLackCopies = saved.length < NODES.length - 1;
+  world.mayLoseSince(mayLackCopies ? 0 : oldestMs);
   const wasAnyEmptied = world.eventCounts.has("discarding");
   const crashedMs = EPOCH_MS + world.nowMs;
   startAll(world, chance);
   world.awaitSettled("everybody to be back", 60_000);
-  if (saved.length < 3 && !wasAnyEmptied) allowUnsavedSlots(world, saved, crashedMs);
+  if (mayLackCopies && !wasAnyEmptied) allowUnsavedSlots(world, saved, crashedMs);
 }
 
-/** Nodes may empty a slot if none of its replicas is among the `saved` nodes, which had a snapshot. */
+/** Nodes may empty a slot unless two of its replicas are among the `saved` nodes, which had a snapshot. */
 function allowUnsavedSlots(world: World, saved: readonly string[], crashedMs: number): void {
   for (const key of world.history.byKey().keys()) {
     const replicas = world.rings.replicasOf(world.running[0]!.ringId, key);
@@ -173,8 +173,11 @@ function allowUnsavedSlots(world: World, saved: readonly string[], crashedMs: nu
     const isEmptied = cleared.some(
       (version) => isForgettingVersion(version) && wallMsOf(version) >= crashedMs,
     );
-    if (isEmptied && replicas.some((id) => saved.includes(id)))
-      throw new Violation("no acknowledged write lost", `the slot of ${key} was emptied despite a snapshot`);
+    if (isEmptied && replicas.filter((id) => saved.includes(id)).length >= 2)
+      throw new Violation(
+        "no acknowledged write lost",
+        `the slot of ${key} was emptied despite two snapshots`,
+      );
   }
   world.eventCounts.delete("discarding");
 }

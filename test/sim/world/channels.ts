@@ -6,6 +6,7 @@ import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Message, Path } from "../../../src/core/messages/message.ts";
 import { isInProtocol } from "../../../src/core/messages/protocol.ts";
+import type { LastRun } from "../../../src/core/shared/warm-start.ts";
 import type { ClusterStanding } from "../../../src/core/state-machine.ts";
 import type { Connection, Connections, Endpoint, SideIndex } from "./connections.ts";
 import type { EventQueue } from "./event-queue.ts";
@@ -25,6 +26,8 @@ export interface Peer {
   /** The peer's cluster ID when the connection opened; "" if it had no cluster. */
   readonly clusterId: string;
   readonly standing?: ClusterStanding | undefined;
+  readonly isWarm?: boolean;
+  readonly lastRun?: LastRun | undefined;
 }
 
 /** Where a frame goes: `to` is "" when only an address is known. */

@@ -28,7 +28,9 @@ import type {
 } from "../../../src/core/state-machine.ts";
 import type { NodeStatus } from "../../../src/core/status.ts";
 import { ChangeLog } from "../../../src/core/store/change-log.ts";
+import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import type { Store, StoreWatch } from "../../../src/core/store/store.ts";
+import { JournalEncoder } from "../../../src/disk/journal-format.ts";
 import { Violation } from "../checkers/violation.ts";
 import { Channels, type Peer } from "./channels.ts";
 import { HostClock, type Sleep } from "./clock.ts";
@@ -53,6 +55,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   standing?(now: Now): NodeIdentity["standing"];
   readonly linkGeneration?: number | undefined;
   readonly isWarm?: boolean | undefined;
+  readonly lastRun?: NodeCore["lastRun"];
   noticeIfSuperseded?: NodeCore["noticeIfSuperseded"];
   wouldJoin?: NodeCore["wouldJoin"];
 }
@@ -129,6 +132,8 @@ export class NodeProcess implements Endpoint {
   readonly #env: NodeEnvironment;
   readonly #prng: Prng;
   #core: NodeMachine | undefined;
+  /** `undefined` without snapshots. */
+  #journal: { readonly encoder: JournalEncoder; readonly chunks: Buffer[] } | undefined;
   #generation = 0;
   #channels: Channels;
   #clients = new Map<ClientHandle, { connection: Connection; side: SideIndex }>();
@@ -214,10 +219,21 @@ export class NodeProcess implements Endpoint {
   #load(store: Store): WarmStart | undefined {
     const file = this.disk.at(-1);
     if (this.#env.snapshotEveryMs === 0) return undefined;
-    if (file === undefined) return { clusterId: "", wallMs: 0, members: [], rules: [] };
-    const { stop } = file;
-    if (stop === "clean") this.#recordStop(undefined);
-    return { ...file.warm, stop, preparedKeys: load(file, store, this.loop.now.wallMs) };
+    // Half of the seeds have no room for the journal's tombstones, as after very many changes.
+    const room = { bytesMax: 2 ** 20, tombstoneShare: this.#env.seed % 4 < 2 ? 0.5 : 0.000_1 };
+    const warm =
+      file && load(file, store, this.loop.now.wallMs, () => new SegmentStore(room, this.#env.hashes));
+    const journal = file?.journal ?? { chunks: [], from: 0 };
+    this.#journal = { encoder: new JournalEncoder(), chunks: journal.chunks };
+    store.setJournal(this.#journal.encoder);
+    if (file !== undefined)
+      this.disk.splice(-1, 1, { ...file, journal, stop: file.stop === "clean" ? undefined : file.stop });
+    return warm ?? { clusterId: "", wallMs: 0, members: [], rules: [] };
+  }
+
+  /** Copies of the snapshots, which load whole. */
+  backup(): Snapshot[] {
+    return this.disk.map((file) => ({ ...file, journal: undefined }));
   }
 
   #scheduleSnapshot(): void {
@@ -242,10 +258,12 @@ export class NodeProcess implements Endpoint {
     } else this.#env.queue.after(10, () => this.#writeOn(writing, epoch));
   }
 
-  #beginSnapshot(): SnapshotWriting | undefined {
+  #beginSnapshot({ isFinal = false } = {}): SnapshotWriting | undefined {
     const lineage = this.#core?.lineage;
     if (lineage === undefined || this.store === undefined) return undefined;
-    const about = { ...lineage, beganMs: this.#env.queue.nowMs, wallMs: this.loop.now.wallMs };
+    const chunks = isFinal ? undefined : this.#journal?.chunks;
+    const journal = chunks && { chunks, from: chunks.length };
+    const about = { ...lineage, journal, beganMs: this.#env.queue.nowMs, wallMs: this.loop.now.wallMs };
     return new SnapshotWriting(this.store, about);
   }
 
@@ -276,7 +294,7 @@ export class NodeProcess implements Endpoint {
   /** Shuts the node down gracefully: it notifies the other nodes, and writes a final snapshot if enabled. */
   stop(): void {
     this.loop.accept(() => {
-      const writing = this.#env.snapshotEveryMs === 0 ? undefined : this.#beginSnapshot();
+      const writing = this.#env.snapshotEveryMs === 0 ? undefined : this.#beginSnapshot({ isFinal: true });
       const stop = this.#core?.stopKind;
       this.#step({ kind: "farewell" });
       if (writing !== undefined) this.#keep(writing.finish());
@@ -368,7 +386,7 @@ export class NodeProcess implements Endpoint {
       if (endpoint.role === "client") return this.#clientOpened(connection, side);
       const peer = endpoint as NodeProcess;
       const { clusterId } = side === 0 ? connection : peer;
-      const identity = { ...peer.introduce(), clusterId };
+      const identity = { ...peer.introduce(), clusterId, lastRun: peer.core?.lastRun };
       const isLaterLinked = this.#channels.isLaterLinked(connection, identity);
       const notice = clusterId === "" ? undefined : this.#core?.noticeIfSuperseded?.(identity, isLaterLinked);
       if (notice === undefined) return this.#channels.opened(connection, identity);
@@ -471,6 +489,8 @@ export class NodeProcess implements Endpoint {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
       throw new Violation("assertion", `${this.id} on ${describe(input)}: ${text}`, this.#env.queue.count);
     }
+    if (this.#journal?.encoder.isEmpty === false)
+      this.#journal.chunks.push(Buffer.from(this.#journal.encoder.take()));
     this.#carryOut(effects);
     this.loop.arm();
   }
@@ -546,7 +566,17 @@ export class NodeProcess implements Endpoint {
       accept: (work) => this.loop.accept(work),
       news: (member, path, isUp, protocol, peer) => {
         const clusterAgeMs = peer?.clusterId === this.clusterId ? peer.standing?.ageMs : undefined;
-        this.#step({ kind: "link", member, path, isUp, clusterAgeMs, ...(protocol && { protocol }) });
+        const { isWarm = false, lastRun } = peer ?? {};
+        this.#step({
+          kind: "link",
+          member,
+          path,
+          isUp,
+          clusterAgeMs,
+          isWarm,
+          lastRun,
+          ...(protocol && { protocol }),
+        });
       },
       refused: (member) => this.#step({ kind: "refused", member }),
     });

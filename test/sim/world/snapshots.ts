@@ -1,12 +1,14 @@
 // Snapshots of simulated nodes. They have the real file format, are written a few slots at a time while the
-// node runs, and survive a crash.
+// node runs, and survive a crash. So do their journals, of which only the files are not simulated.
 
 import type { StopKind, WarmStart } from "../../../src/core/shared/warm-start.ts";
 import type { Store } from "../../../src/core/store/store.ts";
+import { JournalReplay } from "../../../src/disk/journal-replay.ts";
 import {
   FRAME,
   FRAME_HEADER_BYTES,
   FrameBuffer,
+  type FrameHeader,
   paddedLength,
   readFrameHeader,
   readSlot,
@@ -30,6 +32,8 @@ export interface Snapshot {
   readonly wallMs: number;
   /** What the data folder records about the stop that followed. */
   readonly stop?: StopKind | undefined;
+  /** The node's journal, and its length when writing began. A backup has none. */
+  readonly journal?: { readonly chunks: Buffer[]; readonly from: number } | undefined;
 }
 
 /** The snapshot metadata that is known when writing begins. */
@@ -59,28 +63,39 @@ export class SnapshotWriting {
   }
 
   #file(): Snapshot {
-    const { clusterId, members, beganMs, wallMs } = this.#about;
+    const { clusterId, members, beganMs, wallMs, journal } = this.#about;
     const rules = this.#walk.rules();
     return {
       warm: { clusterId, wallMs, members, rules },
       bytes: Buffer.from(this.#frames.bytes),
       beganMs,
       wallMs,
+      journal,
     };
   }
 }
 
-/** Puts the entries of a file into an empty store. Returns the keys that are prepared for transactions. */
-export function load({ bytes, wallMs }: Snapshot, store: Store, loadedMs: number): readonly string[] {
-  const loader = new SlotLoader(store, { writtenMs: wallMs, loadedMs });
+/** Puts the entries of a file into an empty store. `newStore` creates the store of the journal's tombstones. */
+export function load(file: Snapshot, store: Store, loadedMs: number, newStore: () => Store): WarmStart {
+  const { warm, stop, journal } = file;
+  const loader = new SlotLoader(store, { writtenMs: file.wallMs, loadedMs });
+  for (const [header, payload] of framesOf(file.bytes))
+    loader.take((header.kind === FRAME.slot ? readSlot : readUses)(header, payload));
+  if (loader.shortage !== undefined)
+    throw new Violation("a node loads its own snapshot", JSON.stringify(loader.shortage));
+  const { preparedKeys } = loader;
+  if (journal === undefined || stop === "clean") return { ...warm, stop, preparedKeys };
+  const crash = new JournalReplay(store, newStore());
+  for (const frame of framesOf(Buffer.concat(journal.chunks.slice(journal.from)))) crash.take(...frame);
+  crash.forgetIntents(preparedKeys);
+  return { ...warm, stop, preparedKeys, crash };
+}
+
+function* framesOf(bytes: Buffer): Generator<[FrameHeader, Buffer], void> {
   for (let at = 0; at < bytes.length; ) {
     const header = readFrameHeader(bytes, at);
     const start = at + FRAME_HEADER_BYTES;
-    const read = header.kind === FRAME.slot ? readSlot : readUses;
-    loader.take(read(header, bytes.subarray(start, start + header.length)));
+    yield [header, bytes.subarray(start, start + header.length)];
     at = start + paddedLength(header.length);
   }
-  if (loader.shortage !== undefined)
-    throw new Violation("a node loads its own snapshot", JSON.stringify(loader.shortage));
-  return loader.preparedKeys;
 }

@@ -237,7 +237,7 @@ export class World implements NodeObserver {
   copyDisk(from: string, to: string): void {
     const node = this.nodes.get(to) ?? new NodeProcess(to, this.#env);
     this.nodes.set(to, node);
-    node.disk.splice(0, node.disk.length, ...(this.nodes.get(from)?.disk ?? []));
+    node.disk.splice(0, node.disk.length, ...(this.nodes.get(from)?.backup() ?? []));
   }
 
   /**
@@ -393,15 +393,13 @@ export class World implements NodeObserver {
     this.startNode(id, { isFounder: false, ...(address === undefined ? {} : { address }) });
   }
 
-  /**
-   * Adjusts the history after all nodes have crashed and restarted from snapshots. Writes acknowledged after
-   * `sinceMs` may be lost, so their outcome becomes unknown. Reads since then are no longer checked.
-   */
-  forgetSince(sinceMs: number): void {
-    for (const recorded of [...this.history.operations, ...this.defaultReaders.history.operations]) {
-      if (recorded.type !== "ok" || recorded.returnMs < sinceMs) continue;
-      const isRead = ["get", "scan", "count"].includes(recorded.operation.f);
-      recorded.type = isRead ? "fail" : "info";
+  /** After a crash of all nodes, values written since `sinceMs` may be absent, as if they were evicted. */
+  mayLoseSince(sinceMs: number): void {
+    for (const { operation, type, returnMs } of this.history.operations) {
+      if (type === "fail" || (type === "ok" && returnMs < sinceMs)) continue;
+      if (operation.f !== "set" && operation.f !== "increment") continue;
+      const value = operation.f === "set" ? operation.value : "";
+      this.evicted.add(operation.key, { value, atMs: this.nowMs });
     }
   }
 

@@ -30,6 +30,7 @@ export type BasicStore = Omit<
   | "openCollection"
   | "giveBack"
   | "observe"
+  | "setJournal"
   | "pack"
   | "expect"
   | "mergePacked"

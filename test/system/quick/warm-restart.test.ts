@@ -54,7 +54,7 @@ test("startNode refuses a data folder while another node uses it, and accepts it
 
   await first.stop();
   await (await start(data)).stop();
-  expect(readdirSync(data).filter((name) => !name.startsWith("snapshot-"))).toEqual(["last-stop"]);
+  expect(readdirSync(data).filter((name) => !/^(snapshot|journal)-/.test(name))).toEqual(["last-stop"]);
 });
 
 test("snapshots are written while the node runs", async () => {
@@ -73,7 +73,7 @@ test("a node that has stopped leaves its folder alone", async () => {
   await first.cache().set("a", 1);
   await expect.poll(() => readdirSync(data).length, PATIENT).toBeGreaterThan(1);
   await first.stop();
-  const left = readdirSync(data).filter((name) => name !== "last-stop");
+  const left = readdirSync(data).filter((name) => name.startsWith("snapshot-"));
 
   const second = await start(data, { snapshotEvery: 0 });
   await second.cache().set("a", 2);

@@ -33,9 +33,9 @@ function holdNextSnapshot(when: "before" | "after") {
   const hold = { isReached: false, release: () => {} };
   const wait = () => new Promise<void>((release) => void Object.assign(hold, { isReached: true, release }));
   vi.spyOn(DataFolder.prototype, "add").mockImplementationOnce(function (this: DataFolder, wallMs, write) {
-    return add.call(this, wallMs, async (handle) => {
+    return add.call(this, wallMs, async (...file) => {
       if (when === "before") await wait();
-      await write(handle);
+      await write(...file);
       if (when === "after") await wait();
     });
   });

@@ -44,7 +44,7 @@ function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, keepsSnapshots = fa
   const answer = (to: string, pull: Question) =>
     copyScheduler.pulled(
       to as MemberId,
-      answerPull(pull, { ...nodes.get(to)!, hasTrustedSnapshot: true }, "idle"),
+      answerPull(pull, { ...nodes.get(to)!, offersLoaded: () => true }, "idle"),
       at(nowMs),
     );
   const deliver = (isHeld: (to: string) => boolean) => {

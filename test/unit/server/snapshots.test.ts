@@ -1,0 +1,275 @@
+// What a node loads from its data folder after a crash: the snapshot, less what its journals name.
+
+import {
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import { PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
+import { DataFolder } from "../../../src/disk/data-folder.ts";
+import { Journal } from "../../../src/disk/journal.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { resolveNodeOptions } from "../../../src/server/options.ts";
+import { RestoredStore } from "../../../src/server/restored-store.ts";
+import { Snapshots } from "../../../src/server/snapshots.ts";
+import { entry, fill, HEAD, newFolder, newStore, WALL_MS, write } from "../disk/fixture.ts";
+
+const hashes = await loadHashes();
+const FIXTURES = join(import.meta.dirname, "../../support/fixtures");
+const LINEAGE = { clusterId: HEAD.genesisId, members: HEAD.members };
+const KEYS = ["kept", "set", "deleted", "evicted", "prefix:1", "cleared", "moved"];
+
+/** Opens the folder as a starting node does. */
+async function open(data: string, more = {}) {
+  const options = resolveNodeOptions({ data, name: HEAD.node, memory: "4mb", ...more }, () => "");
+  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const setup = { options, hashes, logger, credentials: { secrets: [], tls: undefined } };
+  const restored = new RestoredStore(setup);
+  const snapshots = await Snapshots.open(data, restored, setup as Parameters<typeof Snapshots.open>[2]);
+  snapshots.start({ lineage: LINEAGE, wallMs: () => Date.now(), isServing: () => false });
+  // Without a lineage, the node ends with no last snapshot and no record of its stop.
+  const crash = () => snapshots.finish(undefined);
+  onTestFinished(async () => void (await crash()));
+  const { store, warm } = restored;
+  const live = () => KEYS.filter((key) => store.get(slotOfKey(key), key, WALL_MS) !== undefined);
+  const set = (key: string, version: number, fields = {}) => {
+    fill(store, [entry(key, version, fields)]);
+    snapshots.flushJournal();
+  };
+  return { snapshots, store, warm, logger, crash, live, set };
+}
+
+/** A running node whose snapshot, which an operator asked for, has all of {@link KEYS}. */
+async function running(more = {}) {
+  const data = join(await newFolder(), "data");
+  const node = await open(data, more);
+  for (const key of KEYS) node.set(key, 10);
+  await node.snapshots.write();
+  return { data, ...node };
+}
+
+function changeAllButOne({ store, set }: Awaited<ReturnType<typeof open>>): void {
+  store.applyPurge(
+    { slot: slotOfKey("evicted"), hash: store.hashOf("evicted"), version: 10, origin: 7 },
+    true,
+  );
+  store.invalidate({ tags: [], prefixes: [["prefix:", 15]], taggedVersion: 0 });
+  store.clear(slotOfKey("cleared"), 15);
+  store.drop(slotOfKey("moved"));
+  set("deleted", 20, { value: undefined });
+  set("set", 20);
+}
+
+function filesOf(data: string, kind: string): string[] {
+  return readdirSync(data)
+    .filter((name) => name.startsWith(kind))
+    .sort()
+    .map((name) => join(data, name));
+}
+
+function editLast(data: string, kind: string, edit: (bytes: Buffer) => Buffer): void {
+  const file = filesOf(data, kind).at(-1)!;
+  writeFileSync(file, edit(readFileSync(file)));
+}
+
+test("open loads only the unchanged entries after a crash, and again after a second one", async () => {
+  const node = await running();
+  changeAllButOne(node);
+  await node.crash();
+
+  const second = await open(node.data);
+  expect(second.live()).toEqual(["kept"]);
+  await second.crash();
+
+  expect((await open(node.data)).live()).toEqual(["kept"]);
+});
+
+test("open applies the journal of format 1", async () => {
+  const data = await newFolder();
+  cpSync(join(FIXTURES, "journal-1"), data, { recursive: true });
+
+  const { live, warm } = await open(data);
+
+  expect(live()).toEqual(["kept"]);
+  expect(warm.stop).toBeUndefined();
+  expect(warm.crash?.tombstones.head(slotOfKey("set"), "set")).toMatchObject({ version: 20, origin: 6 });
+});
+
+test("open removes a write intent after a crash, because its transaction may have committed", async () => {
+  const node = await running();
+  node.set("set", 20, { expiresAt: PREPARED_UNTIL });
+  await node.snapshots.write();
+  await node.crash();
+
+  expect((await open(node.data)).live()).not.toContain("set");
+});
+
+test("open keeps an entry that changed while the snapshot was being written, if that has the change", async () => {
+  const node = await running();
+  const { begin } = Journal.prototype;
+  const spy = vi.spyOn(Journal.prototype, "begin").mockImplementationOnce(async function (
+    this: Journal,
+    ...file
+  ) {
+    await begin.call(this, ...file);
+    node.set("set", 20);
+  });
+  onTestFinished(() => spy.mockRestore());
+  await node.snapshots.write();
+  await node.crash();
+
+  expect((await open(node.data)).live()).toEqual(KEYS);
+});
+
+test.each([
+  { tail: "is cut short", edit: (bytes: Buffer) => bytes.subarray(0, -5) },
+  {
+    tail: "ends in zeros",
+    edit: (bytes: Buffer) => Buffer.concat([bytes.subarray(0, -12), Buffer.alloc(5000)]),
+  },
+  { tail: "is all zeros", edit: (bytes: Buffer) => bytes.fill(0, bytes.length - 40) },
+])("open applies the earlier changes when the journal's last frame $tail", async ({ edit }) => {
+  const node = await running();
+  changeAllButOne(node);
+  node.set("kept", 30);
+  await node.crash();
+  editLast(node.data, "journal", edit);
+
+  const { live, warm } = await open(node.data);
+
+  expect([live(), warm.stop]).toEqual([["kept"], undefined]);
+});
+
+test.each([
+  {
+    damage: "is damaged before its end",
+    edit: (bytes: Buffer) => bytes.fill(9, bytes.length - 50, bytes.length - 48),
+  },
+  { damage: "was given up", edit: () => Buffer.alloc(0) },
+])("open does not trust a snapshot whose journal $damage", async ({ edit }) => {
+  const node = await running();
+  changeAllButOne(node);
+  node.set("kept", 30);
+  await node.crash();
+  editLast(node.data, "journal", edit);
+
+  expect((await open(node.data)).warm.stop).toBe("outlived");
+});
+
+test("open refuses a journal of a newer format", async () => {
+  const node = await running();
+  await node.crash();
+  editLast(node.data, "journal", (bytes) => bytes.fill(2, 12, 13));
+
+  await expect(open(node.data)).rejects.toMatchObject({
+    code: "ERR_INVALID_OPTION",
+    details: { reason: "format" },
+  });
+});
+
+test("open applies both journals when it falls back to the previous snapshot", async () => {
+  const node = await running();
+  changeAllButOne(node);
+  await node.snapshots.write();
+  node.set("kept", 30);
+  await node.crash();
+  truncateSync(filesOf(node.data, "snapshot").at(-1)!, 100);
+
+  expect((await open(node.data)).live()).toEqual([]);
+});
+
+test("open loads a copy of an operator's snapshot whole, also where the original was deleted", async () => {
+  const node = await running();
+  changeAllButOne(node);
+  await node.crash();
+  cpSync(node.data, `${node.data}.backup`, { recursive: true });
+  rmSync(node.data, { recursive: true });
+  cpSync(`${node.data}.backup`, node.data, { recursive: true });
+
+  const restored = await open(node.data);
+  expect([restored.live(), restored.warm.crash]).toEqual([KEYS, undefined]);
+  restored.set("set", 40);
+  await restored.crash();
+
+  expect((await open(node.data)).live()).toEqual(KEYS.filter((key) => key !== "set"));
+});
+
+test("open applies the journal in a folder that was renamed", async () => {
+  const node = await running();
+  changeAllButOne(node);
+  await node.crash();
+  renameSync(node.data, `${node.data}.moved`);
+
+  expect((await open(`${node.data}.moved`)).live()).toEqual(["kept"]);
+});
+
+test("open loads whole a snapshot that 0.10.0 has added after a rollback, whatever the old journals say", async () => {
+  const node = await running();
+  changeAllButOne(node);
+  await node.crash();
+  const store = newStore();
+  fill(
+    store,
+    KEYS.map((key) => entry(key, 30)),
+  );
+  await write(join(node.data, `snapshot-${String(Date.now() + 1).padStart(16, "0")}.ringhold`), store);
+
+  const { live, warm } = await open(node.data);
+
+  expect([live(), warm.crash]).toEqual([KEYS, undefined]);
+});
+
+test("write keeps only the journals of the last two snapshots", async () => {
+  const node = await running();
+
+  for (let count = 0; count < 3; count++) await node.snapshots.write();
+
+  expect(filesOf(node.data, "journal")).toHaveLength(2);
+});
+
+test("a journal that passes its limit is given up, until a snapshot that begins early has a new one", async () => {
+  const node = await running();
+  const key = "k".repeat(1_000);
+
+  for (let version = 20; version < 34_000; version++)
+    fill(node.store, [entry(key, version, { value: undefined })]);
+  node.snapshots.flushJournal();
+
+  expect(statSync(filesOf(node.data, "journal")[0]!).size).toBe(0);
+  expect(node.snapshots.status.problem).toContain("journal");
+  await expect
+    .poll(() => node.snapshots.status, { timeout: 20_000 })
+    .toEqual({ writtenTotal: 2, failuresTotal: 0 });
+  node.set("set", 20);
+  await node.crash();
+  // A periodic snapshot is no backup, so its journal applies in a copy too.
+  cpSync(node.data, `${node.data}.copy`, { recursive: true });
+  const { live, warm } = await open(`${node.data}.copy`);
+  expect([live(), warm.stop]).toEqual([KEYS.filter((each) => each !== "set"), undefined]);
+});
+
+test("Journal.begin gives up a snapshot's earlier files once they pass the limit together", async () => {
+  const [path, store, onGivenUp] = [await newFolder(), newStore(), vi.fn()];
+  const folder = await DataFolder.open(path, HEAD);
+  const journal = new Journal({ folder, store, bytesMax: 1_000, onGivenUp });
+
+  for (let stamp = 1; stamp <= 4; stamp++) {
+    await journal.begin(stamp);
+    fill(store, [entry("k".repeat(600), stamp)]);
+  }
+  await journal.close();
+  await folder.close();
+
+  expect(statSync(folder.journalFile(1)).size).toBe(0);
+  expect(existsSync(folder.journalFile(2))).toBe(false);
+  expect(onGivenUp).toHaveBeenCalledOnce();
+});
