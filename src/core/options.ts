@@ -72,6 +72,8 @@ export interface NodeCoreOptions {
   readonly clusterName: string;
   /** A new random cluster ID if this node bootstraps the cluster; "" if it learns the ID from a seed. */
   readonly clusterId: string;
+  /** Whether this node bootstraps only for lack of seeds, and so may have a cluster. @default false */
+  readonly mayHaveCluster: boolean;
   /** Copies of each key, 1 to 7; the same on all nodes. @default 3 */
   readonly replicas: number;
   /** The policy for forming a new cluster after most members are lost. @default "replaced" */
@@ -175,6 +177,7 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
     seeds: Object.freeze([...(input.seeds ?? [])]),
     clusterName: input.clusterName ?? "ringhold",
     clusterId: input.clusterId ?? "",
+    mayHaveCluster: input.mayHaveCluster ?? false,
     replicas: input.replicas ?? 3,
     defaultWrite: input.defaultWrite ?? "quorum",
     defaultRead: input.defaultRead ?? "one",

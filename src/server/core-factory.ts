@@ -80,6 +80,8 @@ export function coreOptions(
     seeds: options.seeds,
     clusterName: options.cluster,
     clusterId: options.isFounder ? randomBytes(8).toString("hex") : "",
+    // No cluster knows a port that the system has just chosen.
+    mayHaveCluster: options.isFounderByDefault && options.listen.port !== 0,
     replicas: options.replicas,
     defaultWrite: options.write,
     defaultRead: options.read,

@@ -70,12 +70,12 @@ export interface NodeOptions {
   /**
    * Seed addresses, as `"a:7400,b:7400"`, `"ringhold://a,b"` or an array. The list may include this node, and
    * a DNS name may resolve to several nodes. If no cluster exists yet, the seeds bootstrap one together.
-   * @default none: the node bootstraps its own cluster
+   * @default none: the node bootstraps a cluster, unless a running one dials it within 2.5 s
    */
   readonly join?: string | readonly string[] | undefined;
   /**
    * Whether to bootstrap a new cluster immediately and ignore `join`. Use it on one node only, and only once.
-   * @default true if `join` is empty
+   * @default true if `join` is empty, but only after that wait
    */
   readonly bootstrap?: boolean | undefined;
   /**
@@ -211,6 +211,8 @@ export interface ResolvedNodeOptions {
   /** The seeds, as `host:port`. Empty for a node that bootstraps a cluster. */
   readonly seeds: readonly string[];
   readonly isFounder: boolean;
+  /** Whether the node founds a cluster only because it has no seeds. */
+  readonly isFounderByDefault: boolean;
   readonly zone: string;
   readonly weight: number;
   readonly memoryBytes: number;
@@ -296,6 +298,7 @@ export function resolveNodeOptions(
     advertise,
     seeds: Object.freeze(bootstrap ? [] : seeds),
     isFounder: bootstrap,
+    isFounderByDefault: bootstrap && input.bootstrap === undefined,
     zone: core.zone,
     weight: core.weight,
     memoryBytes,

@@ -16,6 +16,7 @@ import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot
 import { readStopRecord, writeStopRecord } from "../disk/stop-record.ts";
 import { monotonicMs, readNow } from "../io/time/clock.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "../io/time/real-timers.ts";
+import { isMissedByItsCluster, movedFolderError } from "./links/moved-folder.ts";
 import { type KeptPlace, PlaceKeeper } from "./links/place-keeper.ts";
 import { knownAddress } from "./node-name.ts";
 import type { NodeLogger } from "./observability/logger.ts";
@@ -125,11 +126,13 @@ export class Snapshots {
       { ...snapshot, ...head },
       { writer: head.node, address: own ? formatAddress(own) : "" },
     );
-    if (isCopy && head.members.length > 1)
-      this.#logger[this.#options.seeds.length === 0 ? "warn" : "info"](
-        { file },
-        "the snapshot may be a copy: only the option join leads to its cluster",
-      );
+    if (isCopy && head.members.length > 1) {
+      if (this.#options.isFounderByDefault && (await isMissedByItsCluster(head, this.#credentials))) {
+        await snapshot.reader.close();
+        throw movedFolderError(this.#folder.path, head);
+      }
+      this.#logger.info({ file }, "the snapshot may be a copy: only the option join leads to its cluster");
+    }
     if (head.node !== this.#options.name)
       this.#logger[head.members.length > 1 ? "warn" : "info"](
         { file, writtenBy: head.node },

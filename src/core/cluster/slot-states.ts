@@ -51,8 +51,8 @@ export class SlotStates {
   readonly #heldSinceMs = new Float64Array(SLOT_COUNT).fill(Number.POSITIVE_INFINITY);
   /** Slots that this node gained in a ring change, as opposed to slots that it refills after a restart. */
   readonly #gained = new Uint8Array(SLOT_COUNT);
-  /** When this node last coordinated a write to each slot; `undefined` before the first write. */
-  #coordinatedMs: Float64Array | undefined;
+  /** When this node last coordinated or stored a write or clear of each slot; `undefined` before the first write. */
+  #writtenMs: Float64Array | undefined;
   #warmingCount = 0;
   #repairCount = 0;
   #gainedCount = 0;
@@ -92,18 +92,18 @@ export class SlotStates {
     return this.#lostCount;
   }
 
-  get hasCoordinated(): boolean {
-    return this.#coordinatedMs !== undefined;
+  get hasWritten(): boolean {
+    return this.#writtenMs !== undefined;
   }
 
-  coordinatedMs(slot: Slot): number {
-    return this.#coordinatedMs?.[slot] ?? Number.NEGATIVE_INFINITY;
+  writtenMs(slot: Slot): number {
+    return this.#writtenMs?.[slot] ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Records a write for a later merge of clusters. The store has no trace of a delete of an absent key. */
-  noteCoordinated(slot: Slot, nowMs: number): void {
-    this.#coordinatedMs ??= new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
-    this.#coordinatedMs[slot] = nowMs;
+  noteWritten(slot: Slot, nowMs: number): void {
+    this.#writtenMs ??= new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
+    this.#writtenMs[slot] = nowMs;
   }
 
   isInSync(slot: Slot): boolean {

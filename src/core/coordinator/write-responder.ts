@@ -112,7 +112,7 @@ export class WriteResponder {
     this.#running.delete(running);
     this.#sendResult(running, result, now);
     const { repeats, slot } = running;
-    if (result.status === "ok") this.#context.slots.noteCoordinated(slot, now.monoMs);
+    if (result.status === "ok") this.#context.slots.noteWritten(slot, now.monoMs);
     if (repeats === undefined) return;
     // Client retries that arrived during this attempt get its result. But if this attempt wrote nothing, the
     // latest retry runs. Another node may have applied the write meanwhile, so "nothing written" may be

@@ -1,9 +1,11 @@
-// Cluster bootstrap: which cluster this node belongs to. A node without seeds founds a cluster at startup.
-// Otherwise it learns the cluster ID from the first member that it meets. If seed discovery finds no cluster,
-// the nodes elect a founder (membership/bootstrap-election.ts).
+// Cluster bootstrap: which cluster this node belongs to. A node without seeds founds a cluster at startup,
+// but serves only once the members of a running one have had the time to dial it. A node with seeds learns the
+// cluster ID from the first member that it meets. If seed discovery finds no cluster, the nodes
+// elect a founder (membership/bootstrap-election.ts).
 // The cluster ID keeps clusters of the same name apart. It changes only when the node abandons
 // a cluster that has died, lost its majority or given way to another (`recovery/`).
 
+import { isUnknownAddress } from "../../base/connection/address.ts";
 import { isRestarted, successorId } from "../../base/connection/cluster-id.ts";
 import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Prng } from "../../base/hashing/prng.ts";
@@ -36,6 +38,9 @@ const FORMER_MS_MAX = 10_000;
  * may keep directing this node to the same dead cluster.
  */
 const OVER_SPACING_MS = 1_000;
+
+/** Members dial a missing seed every `healIntervalMs` and a tenth. The rest is for the handshake. */
+const CALLED_WITHIN_INTERVALS = 1.25;
 
 export interface BootstrapParts {
   readonly options: NodeCoreOptions;
@@ -84,6 +89,8 @@ export class Bootstrap {
   #ringSize = 0;
   /** How many nodes, this one included, must be looking for a cluster before this one founds it. */
   #foundersMin = 1;
+  /** See {@link isProvisional}; `undefined` once it is over. */
+  #provisionalUntilMs: number | undefined;
 
   constructor(parts: BootstrapParts, now: Now) {
     const { options, loaded } = parts;
@@ -91,6 +98,20 @@ export class Bootstrap {
     this.#formation = new BootstrapElection(options.id, options.seeds, loaded.isKept);
     if (loaded.isKept) this.#noteFormer(loaded.clusterId, [], now);
     if (options.clusterId !== "") this.#founded(loaded.successorIdOf(options.clusterId), now);
+    if (options.mayHaveCluster)
+      this.#provisionalUntilMs = now.monoMs + CALLED_WITHIN_INTERVALS * options.membership.healIntervalMs;
+  }
+
+  /** Whether the cluster that this node founded at its start still waits for a running one to replace it. */
+  get isProvisional(): boolean {
+    return this.#provisionalUntilMs !== undefined;
+  }
+
+  /** Why this node serves no request yet; `undefined` if it does. */
+  get obstacle(): string | undefined {
+    return this.isProvisional
+      ? "This node has no seeds, and waits in case its cluster is running"
+      : undefined;
   }
 
   /** The cluster ID; "" until this node has joined or bootstrapped a cluster. */
@@ -159,6 +180,7 @@ export class Bootstrap {
     if (now.monoMs - this.#reviewedMs > FORMER_MS_MAX / 2)
       this.#restoreUntilMs = Math.max(this.#restoreUntilMs, now.monoMs + FORMER_MS_MAX);
     this.#reviewedMs = now.monoMs;
+    if (now.monoMs >= (this.#provisionalUntilMs ?? 0)) this.#provisionalUntilMs = undefined;
     if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
     const { cluster, options, outbox } = this.#parts;
     this.#ringSize = cluster.ring?.members.length ?? this.#ringSize;
@@ -317,6 +339,7 @@ export class Bootstrap {
   }
 
   #abandon(): void {
+    this.#provisionalUntilMs = undefined;
     this.#id = "";
     this.#restoreUntilMs = Number.POSITIVE_INFINITY;
     this.#parts.loaded.discard();
@@ -350,7 +373,7 @@ export class Bootstrap {
       const isAbsent = record?.generation === generation && record.liveness !== "alive";
       return isAbsent && isInRing(record.ringState) ? [record] : [];
     });
-    const silent = absent.filter((record) => !this.#isLoading(record));
+    const silent = this.#mayServeElsewhere(absent) ? [] : absent.filter((record) => !this.#isLoading(record));
     if (silent.length < absent.length) this.#restoreUntilMs = now.monoMs + FORMER_MS_MAX;
     if (silent.length === 0) return;
     const changes = [
@@ -359,6 +382,15 @@ export class Bootstrap {
     ];
     cluster.membership.commitRingChange(changes, now, outbox.effects);
     cluster.refresh(now);
+  }
+
+  /** A founder with seeds has asked them for a running cluster. One without has only its former members. */
+  #mayServeElsewhere(absent: readonly MemberRecord[]): boolean {
+    const { cluster, loaded, options } = this.#parts;
+    const silent = absent.filter(
+      ({ id, address }) => !isUnknownAddress(address) && !cluster.membership.isRefusing(id),
+    );
+    return options.mayHaveCluster && 2 * silent.length > loaded.formerMembers.length;
   }
 
   /** Whether the member has not returned since the restart, but has lately said that it is loading. */

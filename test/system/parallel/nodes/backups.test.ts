@@ -104,3 +104,23 @@ test.each(["its own folder without join", "a moved folder with join"])(
     expect(await valuesAt(node)).toEqual(["today"]);
   },
 );
+
+test("startNode refuses a moved folder without join while the cluster runs without its node", async () => {
+  await live[0]!.stop();
+  cpSync(join(root, "data", "n0"), join(root, "moved"), { recursive: true });
+
+  await expect(start({ name: "n0", data: join(root, "moved") })).rejects.toMatchObject({
+    code: "ERR_INVALID_OPTION",
+    message: expect.stringContaining(`set join to ${new URL(live[1]!.url).host}`) as string,
+  });
+});
+
+test("startNode resolves in the running cluster when a member restarts without join and without a folder", async () => {
+  const listen = new URL(live[0]!.url).host;
+  await live[0]!.stop();
+
+  const node = await start({ name: "n0", listen });
+
+  expect(node.status().genesisId).toBe(live[1]!.status().genesisId);
+  expect(await valuesAt(node)).toEqual(["today"]);
+});

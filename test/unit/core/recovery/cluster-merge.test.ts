@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { restartedId } from "../../../../src/base/connection/cluster-id.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import { stampOf } from "../../../../src/core/cluster/hybrid-clock.ts";
 import { ClusterMerge, type ClusterMergeParts } from "../../../../src/core/recovery/cluster-merge.ts";
 import type { NodeIdentity } from "../../../../src/core/state-machine.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
@@ -10,7 +10,7 @@ test("ClusterMerge lists the changed slots in ascending order after yielding to 
   const { store, slots, outbox, ring, options } = makeFixture(await loadHashes(), ["a", "b"]);
   const membership = { hasSaidGoodbye: () => false, get: () => undefined };
   const merge = new ClusterMerge({
-    ...{ store, slots, outbox, options: { replication: options } },
+    ...{ store, slots, outbox, options: { replication: options }, loaded: { isKept: false } },
     cluster: {
       self: SELF,
       ring,
@@ -38,44 +38,43 @@ test("ClusterMerge lists the changed slots in ascending order after yielding to 
   ]);
 });
 
-const WINNER_ID = "0123456789abcdef";
-const AWAITED = { id: "b", ringState: "active", ringSeq: 0, settledRingId: "", liveness: "dead" };
-const WAITING = {
-  id: restartedId(WINNER_ID, "fedcba9876543210"),
-  ringState: "warming",
-  others: [AWAITED],
-  hasCoordinated: false,
-};
-
 test.each([
-  { isReported: false, when: "has restarted from its snapshot and waits for all members" },
-  { isReported: true, when: "has met a member", others: [{ ...AWAITED, ringState: "warming", ringSeq: 1 }] },
-  { isReported: true, when: "is in sync", ringState: "active" },
-  { isReported: true, when: "was evicted and knows no member", ringState: "joining", others: [] },
-  { isReported: true, when: "has coordinated a write", hasCoordinated: true },
-  { isReported: true, when: "is in a cluster that has not restarted", id: "fedcba9876543210" },
-])("rivalMet counts a recent entry as a change: $isReported, when the node $when", async (row) => {
-  const { id, ringState, others, hasCoordinated } = { ...WAITING, ...row };
-  const { store, slots, outbox, options } = makeFixture(await loadHashes(), ["a", "b"]);
-  const own = { id: SELF, ringState };
-  const merge = new ClusterMerge({
-    ...{ store, slots, outbox, options: { replication: options } },
-    cluster: {
-      self: SELF,
-      own,
-      membership: { hasSaidGoodbye: () => false, records: () => [own, ...others] },
-      ringMemberIds: () => ["a", "b"],
-    },
-    bootstrap: { id, ageMs: () => 5_000, follow: () => {} },
-    recovery: { isMajorityLost: true },
-    failRequests: () => {},
-  } as unknown as ClusterMergeParts);
-  store.merge(slotOfKey("x"), entry({ key: "x" }), at(1_000).wallMs);
-  // Long before the split, so that only the entry's version marks its slot.
-  if (hasCoordinated) slots.noteCoordinated(slotOfKey("y"), -60_000);
+  { isReported: false, entryMs: -6_000, how: "loaded", when: "was in the snapshot, written long before" },
+  {
+    isReported: false,
+    entryMs: -4_900,
+    how: "loaded",
+    when: "was in the snapshot, from a clock that was ahead",
+  },
+  {
+    isReported: false,
+    entryMs: -5_100,
+    how: "copied",
+    when: "was copied, and written just before the split",
+  },
+  { isReported: true, entryMs: -4_900, how: "copied", when: "was copied, and written just after the split" },
+  { isReported: true, entryMs: -5_100, how: "written", when: "was written here, by a clock that was behind" },
+])(
+  "rivalMet counts an entry as a change: $isReported, when it $when",
+  async ({ isReported, entryMs, how }) => {
+    const { store, slots, outbox, options } = makeFixture(await loadHashes(), ["a", "b"]);
+    const [slot, now] = [slotOfKey("x"), at(10_000)];
+    const put = () =>
+      store.merge(slot, entry({ key: "x", version: stampOf(now.wallMs + entryMs) }), now.wallMs);
+    if (how === "loaded") put();
+    const merge = new ClusterMerge({
+      ...{ store, slots, outbox, options: { replication: options }, loaded: { isKept: true } },
+      cluster: { self: SELF, membership: { hasSaidGoodbye: () => false }, ringMemberIds: () => ["a", "b"] },
+      bootstrap: { id: "own", ageMs: () => 5_000, follow: () => {} },
+      recovery: { isMajorityLost: true },
+      failRequests: () => {},
+    } as unknown as ClusterMergeParts);
+    put();
+    if (how === "written") slots.noteWritten(slot, now.monoMs - 4_900);
 
-  const winner = { clusterId: WINNER_ID, standing: { ageMs: 60_000, service: "serving", isUnused: false } };
-  merge.rivalMet(winner as NodeIdentity, at(1_000));
+    const winner = { clusterId: "other", standing: { ageMs: 60_000, service: "serving", isUnused: false } };
+    merge.rivalMet(winner as NodeIdentity, now);
 
-  expect(merge.isForgetPending).toBe(row.isReported);
-});
+    expect(merge.isForgetPending).toBe(isReported);
+  },
+);
