@@ -26,7 +26,7 @@ export type { Counter } from "./client/calls/single-writes.ts";
 export { connect } from "./client/connect.ts";
 export type { ReadFrom } from "./client/core/contract/state-machine-types.ts";
 export type { WaitUntil } from "./client/driver/client-settings.ts";
-export type { ManyEntries } from "./client/features/bulk/bulk-calls.ts";
+export type { EntryList, ManyEntries } from "./client/features/bulk/bulk-calls.ts";
 export type { CollectionOptions } from "./client/features/collections/collection-key.ts";
 export type { Hash } from "./client/features/collections/hash.ts";
 export type { MemberSet } from "./client/features/collections/member-set.ts";

@@ -5,10 +5,12 @@ declare module "express-session" {
   import type { EventEmitter } from "node:events";
 
   export interface SessionData {
-    cookie: { readonly expires?: Date | string | null | undefined };
+    cookie: { expires?: Date | string | null | undefined; originalMaxAge?: number | null };
   }
 
-  export abstract class Store extends EventEmitter {}
+  export abstract class Store extends EventEmitter {
+    createSession(request: object, data: SessionData): SessionData & { readonly id: string };
+  }
 }
 
 declare module "@opentelemetry/api" {
@@ -28,13 +30,17 @@ declare module "@opentelemetry/api" {
     ): T;
   }
 
-  interface Meter {
-    createHistogram(name: string, options: object): { record(value: number, attributes: Attributes): void };
+  export interface Histogram {
+    record(value: number, attributes: Attributes): void;
+  }
+
+  export interface MeterProvider {
+    getMeter(name: string): { createHistogram(name: string, options: object): Histogram };
   }
 
   export const SpanKind: { readonly CLIENT: number };
   export const SpanStatusCode: { readonly ERROR: number };
   export const trace: { getTracer(name: string): Tracer };
-  export const metrics: { getMeter(name: string): Meter };
+  export const metrics: { getMeterProvider(): MeterProvider };
   export const context: { active(): object; bind<T>(context: object, target: T): T };
 }

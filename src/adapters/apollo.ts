@@ -1,11 +1,14 @@
 // Apollo Server cache adapter, for full responses, persisted queries and data source results.
 
 import type { Cache } from "../index.ts";
+import { creationSite } from "./internal/creation-site.ts";
+import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
+import { refuseOptions } from "./internal/known-options.ts";
 import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 
 export interface ApolloCacheOptions {
-  /** Key prefix. @default "apollo:" */
+  /** Key prefix. Only one `ApolloCache` of a cache may omit it. @default "apollo:" */
   readonly prefix?: string | undefined;
 }
 
@@ -20,8 +23,15 @@ export interface ApolloCacheOptions {
 export class ApolloCache {
   readonly #values: LibraryStore;
 
-  constructor(cache: Cache, { prefix = "apollo:" }: ApolloCacheOptions = {}) {
-    this.#values = new LibraryStore(cache.view(prefix));
+  /** @throws {CacheError} ERR_INVALID_OPTION */
+  constructor(cache: Cache, { prefix, ...others }: ApolloCacheOptions = {}) {
+    refuseOptions("ApolloCache", others);
+    if (prefix === undefined)
+      claimDefaultPrefix(cache, creationSite(ApolloCache), {
+        adapter: "ApolloCache",
+        advice: "set its prefix",
+      });
+    this.#values = new LibraryStore(cache.view(prefix ?? "apollo:"));
   }
 
   get(key: string): Promise<string | undefined> {

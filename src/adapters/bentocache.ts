@@ -1,9 +1,14 @@
 // Ringhold driver for bentocache's L2 layer, the cache that all instances of an application share.
 
 import type { Cache } from "../index.ts";
+import { creationSite } from "./internal/creation-site.ts";
+import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
-import { warnUnlessView } from "./internal/prefix-warning.ts";
+import { refuseOptions } from "./internal/known-options.ts";
 import { libraryTtl, MILLISECONDS } from "./internal/ttl.ts";
+
+/** Begins the key of the time at which a tag was invalidated. Without it, the tag's old entries return. */
+const TAG_RECORD = "___bc:t:";
 
 export interface RingholdDriverOptions {
   readonly cache: Cache;
@@ -23,13 +28,16 @@ export interface RingholdDriverOptions {
  * ```
  */
 export function ringholdDriver(options: RingholdDriverOptions) {
+  const { cache: _, prefix: ownPrefix, ...others } = options;
+  refuseOptions("The bentocache driver", others);
+  const site = creationSite(ringholdDriver);
   return {
     options,
     /** Creates the driver. bentocache calls this with the `options` above, plus a default `prefix`. */
     factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver => {
-      const name = prefix.replace(/:+$/, "");
-      if (name === "") warnUnlessView(cache, { adapter: "The bentocache driver", advice: "set its prefix" });
-      return new RingholdDriver(cache, name);
+      if (ownPrefix === undefined && prefix === "bentocache")
+        claimDefaultPrefix(cache, site, { adapter: "bentocache driver", advice: "set its prefix" });
+      return new RingholdDriver(cache, prefix.replace(/:+$/, ""));
     },
   };
 }
@@ -66,7 +74,8 @@ class RingholdDriver {
 
   /** @param ttl Milliseconds. In bentocache, 0 means that no TTL is given. */
   async set(key: string, value: string, ttl?: number): Promise<boolean> {
-    await this.#store.set({ key: this.#prefix + key, value, ttl: libraryTtl(ttl, MILLISECONDS) });
+    const entry = { key: this.#prefix + key, value, ttl: libraryTtl(ttl, MILLISECONDS) };
+    await this.#store.set(entry, key.startsWith(TAG_RECORD) ? { evictLast: true } : {});
     return true;
   }
 

@@ -1,6 +1,6 @@
 // Secondary storage for Better Auth: sessions, verification tokens and rate limit counters. Anonymous
-// visitors can create any number of tokens and counters, so those are not pinned, and cannot use up the
-// sessions' quota. Only a new session fails when that quota is used up: ending sessions must always work.
+// visitors can create any number of tokens and counters, so those are only evicted last, and cannot use
+// up the sessions' pinned quota. Only a new session fails at that quota: ending sessions must always work.
 
 import { LRUCache } from "lru-cache";
 import type { Cache } from "../index.ts";
@@ -8,6 +8,7 @@ import { throwWithoutKey } from "./internal/error-keys.ts";
 import { failureReporter } from "./internal/failure-reporter.ts";
 import { Counters } from "./internal/fixed-window-counters.ts";
 import { isFull, LibraryStore } from "./internal/key-value-store.ts";
+import { refuseOptions } from "./internal/known-options.ts";
 
 /** The rate limiter's keys are `ADDRESS|PATH`. */
 const RATE_LIMIT_SEPARATOR = "|";
@@ -17,8 +18,8 @@ const REVOCATION = "revoked-sessions-before-";
 const SESSION = '{"session":';
 /** The first version that counts requests with `increment`. */
 const VERSION_MIN = "1.6.17";
-/** Total length of the keys that a process counts while the cache fails. The least recent are forgotten. */
-const LOCAL_CHARACTERS_MAX = 1_000_000;
+/** Better Auth reads a session directly before it changes it, so only the latest reads matter. */
+const LOADED_SESSIONS_MAX = 16_384;
 
 export interface SecondaryStorageOptions {
   /** Key prefix. Each application that shares a cluster needs its own. @default "auth:" */
@@ -44,16 +45,21 @@ export interface SecondaryStorage {
  */
 export function secondaryStorage(
   cache: Cache,
-  { prefix = "auth:" }: SecondaryStorageOptions = {},
+  { prefix = "auth:", ...others }: SecondaryStorageOptions = {},
 ): SecondaryStorage {
-  const evictable = cache.view(prefix, { pinned: false, near: false });
+  refuseOptions("secondaryStorage", others);
+  const evictable = cache.view(prefix, { pinned: false, near: false, evictLast: true });
   const store = new LibraryStore(evictable);
-  const sessions = new LibraryStore(cache, prefix, { pinned: true });
+  const sessions = new LibraryStore(cache, prefix, { pinned: true, evictLast: true });
   const counters = new Counters(evictable);
-  const local = new LRUCache<string, number>({ maxSize: LOCAL_CHARACTERS_MAX, noUpdateTTL: true });
+  const loaded = new LRUCache<string, true>({ max: LOADED_SESSIONS_MAX });
   const reportOutdated = failureReporter(`Upgrade Better Auth to ${VERSION_MIN} or later`);
   return withoutKeysInErrors({
-    get: async (key) => (await store.get(key)) ?? null,
+    async get(key) {
+      const value = await store.get(key);
+      if (typeof value === "string" && value.startsWith(SESSION)) loaded.set(key, true);
+      return value ?? null;
+    },
     getAndDelete: async (key) => (await store.take(key)) ?? null,
     async set(key, value, ttl) {
       const entry = { key, value, ttl: ttl ? ttl * 1000 : Number.POSITIVE_INFINITY };
@@ -62,7 +68,9 @@ export function secondaryStorage(
         await sessions
           .set(entry)
           .catch((error) => (isFull(error) ? store.set(entry) : Promise.reject(error)));
-      else if (value.startsWith(SESSION)) await sessions.saveSession(entry);
+      // A request that was in flight during a sign-out must not bring the session back.
+      else if (value.startsWith(SESSION))
+        await sessions.saveSession(entry, loaded.has(key) ? { ifPresent: true } : {});
       else if (key.includes(RATE_LIMIT_SEPARATOR) && value.includes('"lastRequest":')) {
         reportOutdated("its rate limiter can end the process while the cache is down");
         await store.set(entry);
@@ -73,12 +81,9 @@ export function secondaryStorage(
       try {
         return (await counters.add(key, { by: 1, windowMs })).count;
       } catch (error) {
-        // Other counters detect replayed tokens, which one process cannot do.
         if (!key.includes(RATE_LIMIT_SEPARATOR)) throw error;
-        // Better Auth does not catch an error of its rate limiter, which ends the process under node:http.
-        const count = (local.get(key) ?? 0) + 1;
-        local.set(key, count, { ttl: windowMs, size: key.length });
-        return count;
+        // Refuse the request. Better Auth would not catch an error, which ends the process under node:http.
+        return Number.MAX_SAFE_INTEGER;
       }
     },
     async delete(key) {

@@ -1,16 +1,22 @@
-// Query cache for Drizzle. A query's tables, and its own `tag` if any, become the tags of its entry. No
-// failure of the cache fails a query: Drizzle would report a write as failed although the database has
-// applied it.
+// Query cache for Drizzle. Drizzle's own protocol cannot keep a cache right: it invalidates while a write is
+// still running, stores whatever a query returned, and hides transactions. So `trackWrites` takes over the
+// statements of a database (`internal/drizzle-statements.ts`), and an untracked database caches nothing.
 
 import { CacheError } from "../base/errors.ts";
 import type { Cache, Ttl } from "../index.ts";
-import { decodeResult, encodeResult } from "./internal/drizzle-results.ts";
+import { CachedQueries } from "./internal/drizzle-queries.ts";
+import { type Database, trackStatements } from "./internal/drizzle-statements.ts";
 import { failureReporter } from "./internal/failure-reporter.ts";
-import { nameOf, tagOf } from "./internal/long-key-hashing.ts";
-import { boundedTtl } from "./internal/ttl.ts";
+import { refuseOptions } from "./internal/known-options.ts";
+
+const QUERIES = new WeakMap<object, CachedQueries>();
 
 export interface QueryCacheOptions {
-  /** Key prefix. Each database that shares a cluster needs its own. @default "drizzle:" */
+  /**
+   * Key prefix. Databases are kept apart by their address. Processes share the queries of one without an
+   * address, such as SQLite, only if you give it a prefix of its own.
+   * @default "drizzle:"
+   */
   readonly prefix?: string | undefined;
   /** TTL of a query without an expiry in its `config`. @default "1m" */
   readonly ttl?: Ttl | undefined;
@@ -35,69 +41,56 @@ export interface QueryCache {
 }
 
 /**
- * A `cache` for Drizzle.
+ * A `cache` for a Drizzle database, which must then be passed to {@link trackWrites}.
  *
  * @example
  * ```ts
- * const db = drizzle(client, { cache: queryCache(cache) });
+ * const db = trackWrites(drizzle(client, { cache: queryCache(cache) }));
  * await db.select().from(users).$withCache();
  * ```
- * @throws {CacheError} ERR_INVALID_OPTION when `strategy` is unknown
+ * @throws {CacheError} ERR_INVALID_OPTION
  */
 export function queryCache(
   cache: Cache,
-  { prefix = "drizzle:", ttl = "1m", strategy = "explicit" }: QueryCacheOptions = {},
+  { prefix, ttl = "1m", strategy = "explicit", ...others }: QueryCacheOptions = {},
 ): QueryCache {
+  refuseOptions("queryCache", others);
   if (strategy !== "explicit" && strategy !== "all")
     throw new CacheError(
       "ERR_INVALID_OPTION",
       `strategy must be "explicit" or "all", received ${JSON.stringify(strategy)}`,
     );
-  const queries = cache.view(`${prefix}query:`, { ttl });
-  const reportMiss = failureReporter("Drizzle continues without its cache");
-  const reportStale = failureReporter(
-    "Drizzle cannot invalidate queries, which may return old rows until their TTL",
-  );
-  return {
+  const queries = new CachedQueries(cache, { prefix, ttl });
+  const reportUntracked = failureReporter("Drizzle caches no queries");
+  const adapter: QueryCache = {
     strategy: () => strategy,
-    async get(key) {
-      try {
-        const bytes = await queries.get<Uint8Array>(nameOf(queries, key));
-        return bytes && (decodeResult(bytes) as unknown[]);
-      } catch (error) {
-        return reportMiss(error);
-      }
-    },
-    async put(key, result, tables, isTag, config = {}) {
-      const ttlMs = ttlOf(config);
-      if (ttlMs !== undefined && ttlMs <= 0) return;
-      const options = {
-        tags: (isTag ? [...tables, key] : tables).map(tagOf),
-        ttl: ttlMs && boundedTtl(ttlMs),
-      };
-      try {
-        await queries.set(nameOf(queries, key), encodeResult(result), options);
-      } catch (error) {
-        reportMiss(error);
-      }
-    },
-    async onMutate({ tags = [], tables = [] }) {
-      await cache
-        .invalidateTags([tags, tables].flat().flatMap(namesOf).map(tagOf))
-        // A user who is limited to a prefix may not invalidate tags, but may clear that prefix.
-        .catch((error: CacheError) =>
-          error.code === "ERR_FORBIDDEN" ? queries.clear() : Promise.reject(error),
-        )
-        .catch(reportStale);
-    },
+    get: async () => reportUntracked("pass the database to trackWrites of ringhold/drizzle"),
+    async put() {},
+    onMutate: ({ tags = [], tables = [] }) => queries.invalidate([tags, tables].flat().flatMap(namesOf)),
   };
+  QUERIES.set(adapter, queries);
+  return adapter;
 }
 
-function ttlOf({ ex, px, exat, pxat }: QueryExpiry): number | undefined {
-  const expiresAt = pxat ?? (exat && exat * 1000);
-  const ttlMs = px ?? (ex && ex * 1000) ?? (expiresAt && expiresAt - Date.now());
-  // Redis takes numbers as text too.
-  return ttlMs && Number(ttlMs);
+/**
+ * Makes a database use its {@link queryCache}, and returns it. A write then invalidates its tables when it
+ * has been committed. Rows are stored only if no write overlapped their query, and never in a transaction.
+ *
+ * @example
+ * ```ts
+ * const db = trackWrites(drizzle(client, { cache: queryCache(cache) }));
+ * ```
+ * @throws {CacheError} ERR_INVALID_ARGUMENT when the database has no `queryCache`
+ */
+export function trackWrites<Db extends { readonly $cache: object }>(db: Db): Db {
+  const queries = QUERIES.get(db.$cache);
+  if (queries === undefined)
+    throw new CacheError(
+      "ERR_INVALID_ARGUMENT",
+      "Cannot track a database without a query cache: pass { cache: queryCache(cache) } to drizzle(), with an asynchronous driver",
+    );
+  trackStatements(db as unknown as Database, queries);
+  return db;
 }
 
 /** Returns the names that Drizzle may have given to a table: only for PostgreSQL does it add the schema. */

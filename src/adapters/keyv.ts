@@ -10,14 +10,20 @@
 // The adapter stores an entry under the same key for both versions, so entries survive a Keyv upgrade.
 
 import { EventEmitter } from "node:events";
+import { CacheError } from "../base/errors.ts";
 import type { Cache } from "../index.ts";
+import { type CreationSite, creationSite } from "./internal/creation-site.ts";
+import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
+import { rethrowingReporter } from "./internal/failure-reporter.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { isView } from "./internal/long-key-hashing.ts";
-import { warnUnlessView } from "./internal/prefix-warning.ts";
 import { libraryTtl, MILLISECONDS } from "./internal/ttl.ts";
 
 /** Concurrency limit for the per-key calls of `hasMany` and `deleteMany`. Each call has its own timeout. */
 const CALLS_MAX = 100;
+const NAMESPACE_DEFAULT = "keyv";
+/** Follows the namespace if Keyv 5 has not added that itself. Or "7" and "users:7" would be one key. */
+const UNPREFIXED = "~bare:";
 
 /** One entry of `setMany`. */
 export interface KeyvRingholdEntry {
@@ -29,7 +35,7 @@ export interface KeyvRingholdEntry {
 
 /**
  * A store for `new Keyv({ store })`. It takes a cache, or a `cache.view(prefix)` to use only keys with that
- * prefix. Each Keyv instance needs its own store.
+ * prefix. Each Keyv instance needs its own store, and all but one of a cache need a namespace.
  *
  * @example
  * ```ts
@@ -40,19 +46,35 @@ export interface KeyvRingholdEntry {
 export class KeyvRinghold extends EventEmitter {
   /** Poses as a Redis store, because Keyv 5 enables `iterator` only for store types that it knows. */
   readonly opts = { dialect: "redis", url: "" };
-  /** The key namespace, which Keyv assigns when it is given this store. */
-  namespace: string | undefined;
   readonly #cache: Cache;
   readonly #store: LibraryStore;
   readonly #isView: boolean;
+  /** Until the first call has checked that no other store has the same keys. */
+  #site: CreationSite | undefined = creationSite(KeyvRinghold);
+  #namespace: string | undefined;
   #isKeyv6 = false;
-  #hasWarned = false;
 
   constructor(cache: Cache) {
     super();
     this.#cache = cache;
     this.#store = new LibraryStore(cache);
     this.#isView = isView(cache);
+  }
+
+  /** The key namespace, which Keyv assigns when it is given this store. A second Keyv cannot change it. */
+  get namespace(): string | undefined {
+    return this.#namespace;
+  }
+
+  set namespace(namespace: string | undefined) {
+    // Each Keyv passes on the errors of its store, with a listener that it adds before its namespace.
+    const users = this.listeners("error").filter((listener) => String(listener).includes("this.emit("));
+    if (users.length > 1 && namespace !== this.#namespace)
+      throw new CacheError(
+        "ERR_INVALID_OPTION",
+        `Cannot use one KeyvRinghold for the namespaces ${this.#namespace} and ${namespace}: create one for each Keyv`,
+      );
+    this.#namespace = namespace;
   }
 
   /**
@@ -121,29 +143,43 @@ export class KeyvRinghold extends EventEmitter {
   async *iterator<Value>(): AsyncGenerator<[key: string, value: Value], void> {
     const prefix = this.#prefix();
     for await (const [key, value] of this.#store.entries<Value>(prefix)) {
-      yield [this.#isKeyv6 ? key.slice(prefix.length) : key, value];
+      if (this.#isKeyv6) yield [key.slice(prefix.length), value];
+      else
+        yield [
+          prefix !== "" && key.startsWith(prefix + UNPREFIXED)
+            ? key.slice((prefix + UNPREFIXED).length)
+            : key,
+          value,
+        ];
     }
   }
 
   #prefix(): string {
-    if (this.namespace) return `${this.namespace}:`;
-    // Keyv 6 has no default namespace. Use "keyv:", or `clear()` would empty the whole cluster. A view needs
-    // no namespace, because `clear()` affects only the keys under the view's own prefix.
-    if (this.#isKeyv6 && !this.#isView) return "keyv:";
-    // The constructor cannot warn, because Keyv assigns the namespace later.
-    if (!this.#hasWarned)
-      warnUnlessView(this.#cache, {
-        adapter: "KeyvRinghold",
-        advice: 'give it cache.view("keyv:"), or give Keyv a namespace',
-      });
-    this.#hasWarned = true;
-    return "";
+    // Keyv 6 has no default namespace. Use that of Keyv 5, so that `clear()` works. A view needs none,
+    // because `clear()` affects only the keys under the view's own prefix.
+    const namespace = this.#namespace || (this.#isKeyv6 && !this.#isView ? NAMESPACE_DEFAULT : "");
+    // The constructor cannot check, because Keyv assigns the namespace later.
+    if (this.#site !== undefined && [NAMESPACE_DEFAULT, ""].includes(namespace)) this.#claim(this.#site);
+    this.#site = undefined;
+    return namespace && `${namespace}:`;
+  }
+
+  #claim(site: CreationSite): void {
+    try {
+      claimDefaultPrefix(this.#cache, site, { adapter: "Keyv", advice: "give it a namespace, or a view" });
+    } catch (error) {
+      // Keyv 5 turns the error of a read into a miss.
+      rethrowingReporter(this.#cache)(error);
+    }
   }
 
   #fullKey(key: string): string {
     const prefix = this.#prefix();
+    if (this.#isKeyv6 || prefix === "") return prefix + key;
     // Keyv 5 has already prefixed the key with the namespace, unless its `useKeyPrefix` is off.
-    return !this.#isKeyv6 && key.startsWith(prefix) ? key : prefix + key;
+    return key.startsWith(prefix) && !key.startsWith(UNPREFIXED, prefix.length)
+      ? key
+      : prefix + UNPREFIXED + key;
   }
 }
 

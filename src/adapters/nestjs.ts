@@ -3,6 +3,7 @@
 
 import type { Cache } from "../index.ts";
 import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
+import { refuseOptions } from "./internal/known-options.ts";
 
 /** Higher counts stand for a block, which lasts even if a `limit` function then returns more. */
 const BLOCKED = 2 ** 40;
@@ -37,8 +38,9 @@ export class RingholdThrottlerStorage {
 
   constructor(
     cache: Cache,
-    { prefix = "throttler:", passOnStoreError = false }: ThrottlerStorageOptions = {},
+    { prefix = "throttler:", passOnStoreError = false, ...others }: ThrottlerStorageOptions = {},
   ) {
+    refuseOptions("RingholdThrottlerStorage", others);
     this.#counters = new Counters(cache.view(prefix));
     this.#failsOpen = passOnStoreError;
   }

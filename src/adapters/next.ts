@@ -14,6 +14,7 @@ import type { Cache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
 import { failureReporter, type ReportFailure } from "./internal/failure-reporter.ts";
 import { hasDefaultTtl } from "./internal/has-default-ttl.ts";
+import { refuseOptions } from "./internal/known-options.ts";
 import { type Lifetime, NextBuild, type Page, type PageValue, tagsOf } from "./internal/next-build.ts";
 import { noteFirstUse, PAGE_TTL_MS } from "./internal/next-build-records.ts";
 import { type FoundPage, type PrerenderedOptions, PrerenderedPages } from "./internal/next-prerendered.ts";
@@ -31,7 +32,7 @@ export interface PageCacheOptions extends NextCacheOptions {
   /**
    * Serves prerendered pages without tags or a `revalidate` period as built, even if the cache is younger
    * than the build and may have lost a revalidation. With `false`, they are then rendered in the background.
-   * @default true
+   * @default false
    */
   readonly keepStaticPages?: boolean | undefined;
 }
@@ -76,8 +77,9 @@ type StoredEntry = Omit<ComponentEntry, "value"> & { readonly value: Uint8Array<
  */
 export function componentCacheHandler(
   cache: Cache | Promise<Cache>,
-  { prefix = "next:" }: NextCacheOptions = {},
+  { prefix = "next:", ...others }: NextCacheOptions = {},
 ): ComponentCacheHandler {
+  refuseOptions("componentCacheHandler", others);
   const opened = opening(cache);
   const records = new TagRecords(opened, prefix);
   const report = failureReporter(AFTER_FAILURE);
@@ -159,10 +161,11 @@ interface WriteContext {
  */
 export function pageCacheHandler(
   cache: Cache | Promise<Cache>,
-  { prefix = "next:", keepStaticPages = true }: PageCacheOptions = {},
+  { prefix = "next:", keepStaticPages = false, ...others }: PageCacheOptions = {},
 ): new (
   context: PageCacheContext,
 ) => PageCacheHandler {
+  refuseOptions("pageCacheHandler", others);
   const opened = opening(cache);
   const report = failureReporter(AFTER_FAILURE);
   let release: Release | undefined;

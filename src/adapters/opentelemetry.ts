@@ -1,7 +1,16 @@
 // OpenTelemetry spans and duration metrics for cache calls, following the semantic conventions for database
 // clients. Keys and values are never recorded.
 
-import { type Attributes, context, metrics, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
+import {
+  type Attributes,
+  context,
+  type Histogram,
+  type MeterProvider,
+  metrics,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+} from "@opentelemetry/api";
 import { ON_HIT, TRACED_CALLS, TRACED_COLLECTION_CALLS } from "../base/traced-calls.ts";
 import type { Cache } from "../index.ts";
 
@@ -11,6 +20,8 @@ const LOOKUPS: ReadonlySet<unknown> = new Set<keyof Cache>(["get", "getEntry", "
 
 /** Histogram buckets in seconds, from the semantic conventions. */
 const BUCKETS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
+
+const HISTOGRAMS = new WeakMap<MeterProvider, Histogram>();
 
 type Call = (...args: readonly unknown[]) => Promise<unknown>;
 
@@ -24,19 +35,14 @@ type Call = (...args: readonly unknown[]) => Promise<unknown>;
  * ```
  */
 export function instrument(cache: Cache): Cache {
-  const tracer = trace.getTracer("ringhold");
-  const durations = metrics.getMeter("ringhold").createHistogram("db.client.operation.duration", {
-    description: "Duration of calls to the cache",
-    ...{ unit: "s", advice: { explicitBucketBoundaries: BUCKETS } },
-  });
-
   const traceCall = (name: string, call: Call, args: readonly unknown[]): Promise<unknown> => {
     const attributes: Attributes = { "db.system.name": "ringhold", "db.operation.name": name };
     const [list] = args;
     const batch =
       name.endsWith("Many") && Array.isArray(list) ? { "db.operation.batch.size": list.length } : {};
     const options = { kind: SpanKind.CLIENT, attributes: { ...attributes, ...batch } };
-    return tracer.startActiveSpan(name, options, async (span) => {
+    // The SDK may start after `instrument`, so each call asks for the current providers.
+    return trace.getTracer("ringhold").startActiveSpan(name, options, async (span) => {
       const startedMs = performance.now();
       try {
         const bound = args.map(inThisSpan);
@@ -51,7 +57,7 @@ export function instrument(cache: Cache): Cache {
         span.setStatus({ code: SpanStatusCode.ERROR, message: type });
         throw error;
       } finally {
-        durations.record((performance.now() - startedMs) / 1000, attributes);
+        histogramOf(metrics.getMeterProvider()).record((performance.now() - startedMs) / 1000, attributes);
         span.setAttributes(attributes);
         span.end();
       }
@@ -73,6 +79,17 @@ export function instrument(cache: Cache): Cache {
       },
     });
   return wrap(cache, TRACED_CALLS);
+}
+
+function histogramOf(provider: MeterProvider): Histogram {
+  const histogram =
+    HISTOGRAMS.get(provider) ??
+    provider.getMeter("ringhold").createHistogram("db.client.operation.duration", {
+      description: "Duration of calls to the cache",
+      ...{ unit: "s", advice: { explicitBucketBoundaries: BUCKETS } },
+    });
+  HISTOGRAMS.set(provider, histogram);
+  return histogram;
 }
 
 /** Binds a callback to the active span. A callback run from a socket event would otherwise lack the span. */

@@ -3,23 +3,28 @@
 //
 // Increments are idempotent: a call is counted exactly once, even if it is retried after a node failure.
 
+import { CacheError } from "../base/errors.ts";
 import type { Cache } from "../index.ts";
-import { failureReporter } from "./internal/failure-reporter.ts";
+import { type CreationSite, creationSite } from "./internal/creation-site.ts";
+import { limiterNumber } from "./internal/default-prefixes.ts";
+import { failureReporter, rethrowingReporter } from "./internal/failure-reporter.ts";
 import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
 import type { Window } from "./internal/flood-guard.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
+import { refuseOptions } from "./internal/known-options.ts";
 
-/** For each cache, the window of the latest express-rate-limit limiter with each prefix. */
-const WINDOWS = new WeakMap<Cache, Map<string, number>>();
-/** Prefixes remembered per cache. Limiters with further ones are not checked for shared counters. */
-const PREFIXES_MAX = 1_024;
-const PREFIX_DEFAULT = "rl:";
+const EXPRESS_PREFIX = "rl:";
+const FASTIFY_PREFIX = "fastify-rate-limit-";
+const FLEXIBLE_PREFIX = "rlflx:";
 /** The limit to assume where each refused call must reach the cluster. */
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 
 export interface RateLimitStoreOptions {
   readonly cache: Cache;
-  /** Key prefix. Each limiter needs its own. @default "rl:" */
+  /**
+   * Key prefix. Limiters with the same prefix and window share their counters.
+   * @default "rl:", followed by the limiter's window, limit and number
+   */
   readonly prefix?: string | undefined;
 }
 
@@ -48,25 +53,50 @@ export interface RateLimitInfo {
 export class RateLimitStore {
   /** Tells express-rate-limit that the counters are shared between processes. */
   readonly localKeys = false;
-  readonly prefix: string;
   readonly #cache: Cache;
-  readonly #counters: Counters;
+  readonly #givenPrefix: string | undefined;
   readonly #report = failureReporter("A rate limiter cannot take a request back");
+  #prefix: string;
+  #counters: Counters;
+  /** The limiter that has called `init`. */
+  #owner: string | undefined;
+  #refusal: CacheError | undefined;
   #windowMs = 60_000;
   #limit = NO_LIMIT;
 
-  constructor({ cache, prefix = PREFIX_DEFAULT }: RateLimitStoreOptions) {
+  /** @throws {CacheError} ERR_INVALID_OPTION */
+  constructor({ cache, prefix, ...others }: RateLimitStoreOptions) {
+    refuseOptions("RateLimitStore", others);
     this.#cache = cache;
-    this.prefix = prefix;
-    this.#counters = new Counters(cache.view(prefix));
+    this.#givenPrefix = prefix;
+    this.#prefix = prefix ?? EXPRESS_PREFIX;
+    this.#counters = new Counters(cache.view(this.#prefix));
   }
 
+  get prefix(): string {
+    return this.#prefix;
+  }
+
+  /** @throws {CacheError} ERR_INVALID_OPTION when another limiter has this store */
   init({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }: ExpressLimitOptions): void {
+    const given = this.#givenPrefix;
+    const id = given === undefined ? creationSite(this.init).id : `${windowMs}`;
+    this.#owner ??= id;
+    if (this.#owner !== id) {
+      const message = "Cannot use one RateLimitStore for two rate limiters: create one for each";
+      this.#refusal = new CacheError("ERR_INVALID_OPTION", message);
+      rethrowingReporter(this.#cache)(this.#refusal);
+    }
     const mayFall = skipFailedRequests || skipSuccessfulRequests;
     // express-slow-down passes a limit of 0, and computes its delay from the exact count.
     this.#limit = typeof limit === "number" && limit > 0 && !mayFall ? limit : NO_LIMIT;
     this.#windowMs = windowMs;
-    warnIfShared(this.#cache, this.prefix, windowMs);
+    if (given === undefined)
+      this.#prefix = `${ownPrefix(this.#cache, EXPRESS_PREFIX, { id, windowMs, limit })}:`;
+    else
+      this.#prefix =
+        limiterNumber(this.#cache, { prefix: given, id }) === 0 ? given : `${given}${windowMs}ms:`;
+    this.#counters = new Counters(this.#cache.view(this.#prefix));
   }
 
   async get(key: string): Promise<RateLimitInfo | undefined> {
@@ -75,6 +105,8 @@ export class RateLimitStore {
   }
 
   async increment(key: string): Promise<RateLimitInfo> {
+    // express-rate-limit 8 only logs an error of `init`.
+    if (this.#refusal !== undefined) throw this.#refusal;
     return infoOf(await this.#counters.hit(key, { limit: this.#limit, windowMs: this.#windowMs }));
   }
 
@@ -93,17 +125,16 @@ export class RateLimitStore {
   }
 }
 
-/** Warns of limiters that share counters, unless a chosen prefix and equal windows show that it is meant. */
-function warnIfShared(cache: Cache, prefix: string, windowMs: number): void {
-  const windows = WINDOWS.get(cache) ?? new Map<string, number>();
-  const otherMs = windows.get(prefix);
-  if (windows.size < PREFIXES_MAX) WINDOWS.set(cache, windows.set(prefix, windowMs));
-  if (otherMs === undefined || (otherMs === windowMs && prefix !== PREFIX_DEFAULT)) return;
-  process.emitWarning(
-    `Two rate limiters (windows of ${otherMs} ms and ${windowMs} ms) count and reset the same keys, ${JSON.stringify(prefix)}: ` +
-      'give each its own prefix, as in new RateLimitStore({ cache, prefix: "rl:login:" })',
-    { type: "RingholdWarning" },
-  );
+interface UnnamedLimiter extends Pick<CreationSite, "id"> {
+  readonly windowMs: unknown;
+  readonly limit: unknown;
+}
+
+/** Returns the prefix of a limiter that was given none. It has no trailing colon. */
+function ownPrefix(cache: Cache, start: string, { id, windowMs, limit }: UnnamedLimiter): string {
+  const settings = [windowMs, limit].map((one) => (typeof one === "function" ? "dynamic" : one));
+  const prefix = `${start}${settings.join(":")}:`;
+  return prefix + limiterNumber(cache, { prefix, id });
 }
 
 function infoOf({ count, endsAt }: Window): RateLimitInfo {
@@ -114,7 +145,7 @@ export interface FastifyStoreOptions {
   /**
    * Key prefix. Each application that shares a cluster needs its own. Use this instead of the `nameSpace`
    * option of @fastify/rate-limit, which has no effect on a custom store.
-   * @default "fastify-rate-limit-"
+   * @default "fastify-rate-limit-", followed by the limiter's window, limit and number
    */
   readonly prefix?: string | undefined;
 }
@@ -122,6 +153,8 @@ export interface FastifyStoreOptions {
 /** The options that @fastify/rate-limit passes to a store: global, or for one route. */
 export interface FastifyLimitOptions {
   readonly nameSpace?: string | undefined;
+  readonly timeWindow?: unknown;
+  readonly max?: unknown;
   readonly ban?: number | undefined;
   readonly continueExceeding?: boolean | undefined;
   readonly exponentialBackoff?: boolean | undefined;
@@ -140,13 +173,21 @@ type CountCallback = (error: Error | null, result?: { current: number; ttl: numb
  */
 export function fastifyStore(
   cache: Cache,
-  { prefix }: FastifyStoreOptions = {},
+  { prefix, ...others }: FastifyStoreOptions = {},
 ): new (
   options: FastifyLimitOptions,
 ) => FastifyStore {
+  refuseOptions("fastifyStore", others);
+  const site = creationSite(fastifyStore);
+  let registrations = 0;
   return class extends FastifyStore {
     constructor(options: FastifyLimitOptions) {
-      super(cache, options, prefix ?? options.nameSpace ?? "fastify-rate-limit-");
+      const limiter = {
+        id: `${site.id}#${registrations++}`,
+        windowMs: options.timeWindow,
+        limit: options.max,
+      };
+      super(cache, options, prefix ?? options.nameSpace ?? `${ownPrefix(cache, FASTIFY_PREFIX, limiter)}:`);
     }
   };
 }
@@ -183,7 +224,11 @@ class FastifyStore {
   child(route: object): FastifyStore {
     const options: FastifyLimitOptions = route;
     const { method, url } = options.routeInfo ?? {};
-    return new FastifyStore(this.#cache, options, `${this.#prefix}${String(method)}${url}-`);
+    if (url !== undefined)
+      return new FastifyStore(this.#cache, options, `${this.#prefix}${String(method)}${url}-`);
+    // The limiters of `fastify.rateLimit(options)` and `createRateLimit(options)` have no route.
+    const limiter = { id: creationSite(this.child).id, windowMs: options.timeWindow, limit: options.max };
+    return new FastifyStore(this.#cache, options, `${ownPrefix(this.#cache, this.#prefix, limiter)}:`);
   }
 
   async #count(key: string, timeWindow: number, max: number): Promise<{ current: number; ttl: number }> {
@@ -225,7 +270,9 @@ export interface FlexibleLibrary<Options, Limiter> {
 }
 
 /** The base class of rate-limiter-flexible's stores. */
-type StoreBase = new (options: object) => { readonly points: number };
+type StoreBase = new (
+  options: object,
+) => { readonly points: number; readonly duration: number; keyPrefix: string };
 
 /**
  * Returns a rate-limiter-flexible limiter class that counts in Ringhold. The class takes the same options as
@@ -250,7 +297,15 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
 
     constructor(options: Options) {
       super(options);
-      this.#counters = new Counters(options.storeClient as Cache);
+      const cache = options.storeClient as Cache;
+      this.#counters = new Counters(cache);
+      if ("keyPrefix" in options && options.keyPrefix !== undefined) return;
+      const { id } = creationSite(RateLimiterRinghold);
+      this.keyPrefix = ownPrefix(cache, FLEXIBLE_PREFIX, {
+        id,
+        windowMs: this.duration * 1000,
+        limit: this.points,
+      });
     }
 
     _getRateLimiterRes(_key: string, changed: number | string, window: Window): object {

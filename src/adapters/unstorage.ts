@@ -3,18 +3,20 @@
 
 import { type Cache, type CreateCacheOptions, connect, createCache, type Ttl } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
+import { creationSite } from "./internal/creation-site.ts";
+import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
-import { warnUnlessView } from "./internal/prefix-warning.ts";
+import { refuseOptions } from "./internal/known-options.ts";
 import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 
 export interface RingholdDriverOptions {
   /** An open cache. Without this and `url`, the driver calls `createCache`, and needs a `base`. */
   readonly cache?: Cache | undefined;
-  /** The cluster's URL. Until a node is reached, reads miss and writes fail. */
+  /** The cluster's URL. Until a node is reached, calls fail. */
   readonly url?: string | undefined;
   /** Options for `connect` or `createCache`. */
   readonly connect?: CreateCacheOptions | undefined;
-  /** Key prefix, without the trailing colon. @default none */
+  /** Key prefix, without the trailing colon. `clear()` needs it, or a view as `cache`. @default none */
   readonly base?: string | undefined;
   /** Default TTL in seconds. @default no expiry */
   readonly ttl?: number | undefined;
@@ -41,14 +43,29 @@ interface Item {
  * ```
  */
 export default function ringholdDriver(options: RingholdDriverOptions) {
-  const { url, base = "" } = options;
-  if (options.cache === undefined && url === undefined && base === "")
+  // Nitro passes the name of the driver too.
+  const {
+    cache: ready,
+    url,
+    base = "",
+    connect: _,
+    ttl,
+    driver: __,
+    ...others
+  }: RingholdDriverOptions & { readonly driver?: unknown } = options;
+  refuseOptions("The unstorage driver", others);
+  if (ready !== undefined && base === "")
+    claimDefaultPrefix(ready, creationSite(ringholdDriver), {
+      adapter: "unstorage driver",
+      advice: "set its base",
+    });
+  if (ready === undefined && url === undefined && base === "")
     throw new TypeError(
       "The ringhold driver needs either the `cache` or the `url` option, or a `base` to use createCache",
     );
   let opened: Promise<Cache> | undefined;
   const open = (): Promise<Cache> => {
-    if (options.cache !== undefined) return Promise.resolve(options.cache);
+    if (ready !== undefined) return Promise.resolve(ready);
     opened ??= openCache(options).catch((error: unknown) => {
       // Forget the failed attempt, so that the next call connects again.
       opened = undefined;
@@ -59,13 +76,11 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
   let store: LibraryStore | undefined;
   const items = async (): Promise<LibraryStore> => {
     const cache = await open();
-    if (store === undefined && base === "")
-      warnUnlessView(cache, { adapter: "The unstorage driver", advice: "set its base" });
     store ??= new LibraryStore(cache, asPrefix(base));
     return store;
   };
   const ttlOf = (...given: readonly (ItemOptions | undefined)[]): Ttl | undefined =>
-    libraryTtl(given.find((one) => one?.ttl !== undefined)?.ttl ?? options.ttl, SECONDS);
+    libraryTtl(given.find((one) => one?.ttl !== undefined)?.ttl ?? ttl, SECONDS);
   const getItem = async (key: string) => (await (await items()).get<string>(key)) ?? null;
   const getItemRaw = async (key: string): Promise<unknown> =>
     asBuffer(await (await items()).get(key)) ?? null;

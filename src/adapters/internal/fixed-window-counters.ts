@@ -1,5 +1,5 @@
 // Fixed-window counters for the rate limiters. A window starts with its first call and ends when its entry
-// expires.
+// expires. Counters are evicted last, because an eviction would lift a limit.
 
 import type { Cache } from "../../index.ts";
 import { throwWithHiddenKey } from "./error-keys.ts";
@@ -41,7 +41,7 @@ export class Counters {
   async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
     const name = this.#nameOf(key);
     const { value, expiresAt = 0 } = await this.#cache
-      .increment(name, by, { ttl: ttlOf(windowMs), withExpiry: true })
+      .increment(name, by, { ttl: ttlOf(windowMs), evictLast: true, withExpiry: true })
       .catch(this.#fail);
     return { count: value, endsAt: expiresAt };
   }
@@ -51,7 +51,9 @@ export class Counters {
     key: Key,
     { count, windowMs }: { readonly count: number; readonly windowMs: number },
   ): Promise<Window> {
-    await this.#cache.set(this.#nameOf(key), count, { ttl: ttlOf(windowMs) }).catch(this.#fail);
+    await this.#cache
+      .set(this.#nameOf(key), count, { ttl: ttlOf(windowMs), evictLast: true })
+      .catch(this.#fail);
     return { count, endsAt: newEnd(windowMs) };
   }
 
@@ -72,7 +74,7 @@ export class Counters {
     const window = await this.read(key);
     if (window === undefined || window.count <= 0) return window;
     const name = this.#nameOf(key);
-    const options = { ttl: ttlOf(Math.max(WINDOW_MS_MIN, windowMs)) };
+    const options = { ttl: ttlOf(Math.max(WINDOW_MS_MIN, windowMs)), evictLast: true };
     const count = await this.#cache.increment(name, -1, options).catch(throwWithHiddenKey);
     // Undo a decrement below 0. The window ended, or another refund ran, after the count was read.
     if (count < 0) await this.#cache.increment(name, 1, options).catch(throwWithHiddenKey);

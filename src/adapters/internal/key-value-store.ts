@@ -2,10 +2,11 @@
 // has already passed deletes the entry. Keys that Ringhold would reject are hashed. Such an entry stores the
 // original key with its value, so that listing can return the original key. Listing and clearing skip locks.
 
+import { CacheError } from "../../base/errors.ts";
 import { hasLockFields, LOCK_PREFIX } from "../../base/keys/lock-format.ts";
-import type { Cache, CacheEntry, ReadOptions, Ttl, ViewOptions } from "../../index.ts";
+import type { Cache, CacheEntry, ReadOptions, SetOptions, Ttl, ViewOptions } from "../../index.ts";
 import { rethrowingReporter } from "./failure-reporter.ts";
-import { headOf, isHashed, nameOf } from "./long-key-hashing.ts";
+import { headOf, isHashed, isView, nameOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
 
 /** Page size for reading or deleting listed keys, which bounds the values held in memory. */
@@ -61,27 +62,35 @@ export class LibraryStore {
     return this.#cache.has(this.#nameOf(key)).catch(this.#fail);
   }
 
-  async set(entry: StoreEntry): Promise<void> {
+  async set(entry: StoreEntry, options?: Pick<SetOptions, "evictLast">): Promise<void> {
     const { key, value, ttl } = this.#storedForm(entry);
     if (hasPassed(ttl)) await this.#cache.delete(key).catch(this.#fail);
-    else await this.#cache.set(key, value, { ttl }).catch(this.#fail);
+    else await this.#cache.set(key, value, { ...options, ttl }).catch(this.#fail);
   }
 
   /**
-   * Stores a session, only over this version if one is given, and returns whether it did. If an existing
+   * Stores a session, if the condition holds, and returns whether it did. If an existing
    * session outgrows the pinned quota, it is stored unpinned: the change may be a logout or a ban, and an
    * eviction does less harm than keeping the old session.
    */
-  async saveSession(entry: StoreEntry, ifVersion?: number): Promise<boolean> {
+  async saveSession(
+    entry: StoreEntry,
+    condition: Pick<SetOptions, "ifVersion" | "ifPresent"> = {},
+  ): Promise<boolean> {
+    const { ifVersion, ifPresent } = condition;
     const { key, value, ttl } = this.#storedForm(entry);
     if (hasPassed(ttl)) return this.#cache.delete(key, { ifVersion }).catch(this.#fail);
     const unpin = async (error: unknown): Promise<boolean> => {
       if (!isFull(error)) throw error;
-      if (ifVersion !== undefined) return this.#cache.set(key, value, { ttl, pinned: false, ifVersion });
+      if (ifPresent || ifVersion !== undefined)
+        return this.#cache.set(key, value, { ttl, pinned: false, ...condition });
       if (await this.#cache.set(key, value, { ttl, pinned: false, ifPresent: true })) return true;
       throw error;
     };
-    return this.#cache.set(key, value, { ttl, ifVersion }).catch(unpin).catch(this.#fail);
+    return this.#cache
+      .set(key, value, { ttl, ...condition })
+      .catch(unpin)
+      .catch(this.#fail);
   }
 
   /** If a key occurs twice, its last entry wins. */
@@ -112,6 +121,8 @@ export class LibraryStore {
   /**
    * Deletes the keys that begin with `prefix`, in one step if possible. They are listed instead if the prefix
    * overlaps that of the cache's locks, or is longer than the 128 code points that a hashed key keeps.
+   *
+   * @throws {CacheError} ERR_INVALID_OPTION without a prefix or a view, when it would empty the whole cache
    */
   clear(prefix = ""): Promise<void> {
     return this.#clear(prefix).catch(this.#fail);
@@ -119,6 +130,12 @@ export class LibraryStore {
 
   async #clear(prefix: string): Promise<void> {
     const whole = this.#prefix + prefix;
+    if (whole === "" && !isView(this.#cache))
+      throw new CacheError(
+        "ERR_INVALID_OPTION",
+        "Cannot clear a store without a key prefix, which would delete sessions and all other entries: give it a prefix, or cache.view(prefix)",
+        { applied: "no" },
+      );
     if (headOf(prefix) !== prefix) {
       for await (const names of this.#pages(prefix)) await this.deleteMany(await this.#keysOf(names, prefix));
     } else if (LOCK_PREFIX.startsWith(whole) || whole.startsWith(LOCK_PREFIX)) {

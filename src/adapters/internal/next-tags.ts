@@ -1,5 +1,5 @@
 // Stores when each Next.js tag was last revalidated: one record per tag, checked on every read of an entry.
-// The records never expire, because an invalidated entry would look fresh again once its record was gone.
+// The records never expire and are evicted last, because an entry looks fresh again once its record is gone.
 
 import { createHash } from "node:crypto";
 import type { Cache } from "../../index.ts";
@@ -63,7 +63,7 @@ export class TagRecords {
       const floor = expire === 0 ? now : floorOf(earlier[index], now);
       return { key, value: { stale: now, expired: now + expire * 1000, floor } satisfies TagRecord };
     });
-    await cache.setMany(entries, { ttl: Number.POSITIVE_INFINITY });
+    await cache.setMany(entries, { ttl: Number.POSITIVE_INFINITY, evictLast: true });
     if (expire === 0) await cache.invalidateTags(tags.filter(isClusterTag));
   }
 

@@ -1,5 +1,6 @@
 // Decides whether a session's TTL is worth renewing. Session libraries ask for that after every request, and
 // a renewal is a Paxos round. But each request begins with a read, which tells when the session expires.
+// A renewal adds a margin, so that the session does not end before its cookie when later ones are skipped.
 
 import { LRUCache } from "lru-cache";
 import { invalidOption } from "../../base/errors.ts";
@@ -35,16 +36,22 @@ export class SessionRenewals {
     this.#expiries.delete(id);
   }
 
-  /** Returns whether the caller must set this TTL: always, unless it is known to add only a little. */
-  maybeBegin(id: string, ttl: Ttl): boolean {
-    const ttlMs = toMs(ttl);
-    const addedMs = Date.now() + ttlMs - (this.#expiries.peek(id) ?? Number.POSITIVE_INFINITY);
+  /** Returns how many milliseconds a renewal adds to this TTL. */
+  marginOf(ttlMs: number): number {
+    return Math.min(this.#intervalMs, DEFAULT_MS_MAX, Math.ceil(DEFAULT_SHARE * ttlMs));
+  }
+
+  /** Returns whether the caller must set this TTL and its margin: not if that is known to add little. */
+  maybeBegin(id: string, ttlMs: number): boolean {
+    const addedMs =
+      Date.now() + ttlMs + this.marginOf(ttlMs) - (this.#expiries.peek(id) ?? Number.POSITIVE_INFINITY);
     if (addedMs >= 0 && addedMs < Math.min(this.#intervalMs, this.#share * ttlMs)) return false;
     this.forget(id);
     return true;
   }
 }
 
-function toMs(duration: Ttl): number {
+/** Returns NaN for text that is no duration. */
+export function toMs(duration: Ttl): number {
   return typeof duration === "number" ? duration : (parseDurationMs(String(duration)) ?? Number.NaN);
 }

@@ -28,7 +28,7 @@ describe("bentocache", () => {
   const newBento = () =>
     new BentoCache({
       default: "shared",
-      stores: { shared: bentostore().useL2Layer(ringholdDriver({ cache })) },
+      stores: { shared: bentostore().useL2Layer(ringholdDriver({ cache, prefix: "bentocache" })) },
     });
 
   test("shares values, their tags and their times", async () => {
@@ -84,7 +84,7 @@ describe("bentocache", () => {
     const bentos = [1, 2].map(() => {
       const store = bentostore()
         .useL1Layer(memoryDriver())
-        .useL2Layer(ringholdDriver({ cache }))
+        .useL2Layer(ringholdDriver({ cache, prefix: "bentocache" }))
         .useBus(redisBusDriver({ connection: { host, port: Number(port) } }));
       const bento = new BentoCache({ default: "near", stores: { near: store } });
       onTestFinished(() => bento.disconnectAll());

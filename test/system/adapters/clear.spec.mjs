@@ -1,10 +1,10 @@
-// What the adapters' `clear()` does to locks, and the warning of a store without a prefix.
+// What the adapters' `clear()` does to locks, and its refusal without a prefix.
 
 import { connect } from "ringhold";
 import { ringholdDriver } from "ringhold/bentocache";
 import { KeyvRinghold } from "ringhold/keyv";
 import unstorageDriver from "ringhold/unstorage";
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { AWKWARD_KEYS } from "./support.mjs";
 
 const root = await connect(process.env.RINGHOLD_URL);
@@ -22,14 +22,19 @@ describe.each([
     },
   ],
 ])("%s", (_name, storeOf) => {
+  test("refuses to clear without a prefix or a view", async () => {
+    await root.set("sess:ada", "session");
+
+    await expect(storeOf(root).clear()).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
+
+    expect(await root.has("sess:ada")).toBe(true);
+  });
+
   test.each([
-    ["no prefix", 1, root, undefined],
-    ["a view", 0, root.view("shop:"), undefined],
-    ["the prefix of locks", 0, root, "lock"],
-    ["its own prefix", 0, root, "own"],
-  ])("clears its entries but no lock with %s, after %i warnings", async (_what, warnings, cache, prefix) => {
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
+    ["a view", root.view("shop:"), undefined],
+    ["the prefix of locks", root, "lock"],
+    ["its own prefix", root, "own"],
+  ])("clears its entries but no lock with %s", async (_what, cache, prefix) => {
     const holders = [cache, cache.view("jobs:")];
     for (const holder of holders) {
       const lock = await holder.lock("report");
@@ -38,13 +43,11 @@ describe.each([
     const store = storeOf(cache, prefix);
     const keys = ["lock:ordinary", ...AWKWARD_KEYS, ...Array.from({ length: 120 }, (_, index) => `${index}`)];
     await Promise.all(keys.map((key) => store.set(key, "value")));
-    expect(warn).toHaveBeenCalledTimes(warnings);
 
     await store.clear();
 
     expect(await Promise.all(keys.map((key) => store.get(key)))).not.toContain("value");
     for (const holder of holders)
       await expect(holder.lock("report", { wait: 0 })).rejects.toMatchObject({ code: "ERR_LOCKED" });
-    expect(warn).toHaveBeenCalledTimes(warnings);
   });
 });

@@ -8,7 +8,7 @@ import express from "express";
 import session from "express-session";
 import { connect } from "ringhold";
 import { RingholdStore } from "ringhold/express-session";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { AWKWARD_KEYS, isPrevious } from "./support.mjs";
 
 // @fastify/session 10 is for Fastify 4, while @fastify/rate-limit 10 beside it needs Fastify 5.
@@ -21,6 +21,12 @@ const undo = [];
 afterAll(async () => {
   for (const step of undo.reverse()) await step();
 });
+
+/** Holds a request for `/slow` between the load and the save of its session. */
+const held = {
+  promise: () => new Promise((resolve) => Object.assign(held, { release: resolve })),
+  release: undefined,
+};
 
 async function newStore(options) {
   const cache = await connect(process.env.RINGHOLD_URL);
@@ -35,6 +41,10 @@ async function startExpress(options) {
   app.get("/visit", (request, response) => {
     request.session.visits = (request.session.visits ?? 0) + 1;
     response.json(request.session.visits);
+  });
+  app.get("/slow", async (request, response) => {
+    await held.promise();
+    response.json(++request.session.visits);
   });
   app.get("/look", (request, response) => response.json(request.session.visits ?? 0));
   app.get("/renew", (request, response) =>
@@ -57,6 +67,10 @@ async function startFastify(options) {
   app.get("/visit", (request) => {
     request.session.visits = (request.session.visits ?? 0) + 1;
     return request.session.visits;
+  });
+  app.get("/slow", async (request) => {
+    await held.promise();
+    return ++request.session.visits;
   });
   app.get("/look", (request) => request.session.visits ?? 0);
   app.get("/renew", (request) => request.session.regenerate().then(() => null));
@@ -99,6 +113,25 @@ describe.each([
     expect(await ada(`${one}/look`)).toBe(0);
   });
 
+  test.each([
+    ["stay ended after a logout", "leave", 0],
+    ["are saved without a logout", "look", 2],
+  ])("%s that a request in flight overlaps", async (_, path, visits) => {
+    const login = await fetch(`${one}/visit`);
+    await login.text();
+    const [cookie] = login.headers.getSetCookie()[0].split(";");
+    const send = (url) => fetch(url, { headers: { cookie } }).then((response) => response.text());
+    held.release = undefined;
+    const slow = send(`${one}/slow`);
+    await vi.waitFor(() => expect(held.release).toBeDefined(), 10_000);
+
+    await send(`${two}/${path}`);
+    held.release();
+    await slow;
+
+    expect(await send(`${two}/look`)).toBe(`${visits}`);
+  });
+
   test.each([true, undefined])("are pinned as the option %s says, also after a touch", async (pinned) => {
     const prefix = `${kind}-${pinned}:`;
     const server = await start({ prefix, pinned });
@@ -136,6 +169,15 @@ describe.each([
     await Promise.all(Array.from({ length: 60 }, (_, index) => ada(`${index % 2 ? one : two}/look`)));
 
     expect(await ada(`${one}/visit`)).toBe(2);
+  });
+
+  test("are saved by 60 parallel requests of one browser", async () => {
+    const ada = newBrowser();
+    await ada(`${one}/visit`);
+
+    await Promise.all(Array.from({ length: 60 }, (_, index) => ada(`${index % 2 ? one : two}/visit`)));
+
+    expect(await ada(`${one}/look`)).toBeGreaterThan(1);
   });
 
   test("are empty after regenerate", async () => {
@@ -178,11 +220,11 @@ describe("RingholdStore", () => {
   const HOUR = 3_600_000;
 
   test.each([
-    ["skips", 30_000, HOUR, undefined],
-    ["applies", 40_000, HOUR, undefined],
-    ["skips", 55_000, 24 * HOUR, undefined],
-    ["applies", 65_000, 24 * HOUR, undefined],
-    ["applies", -2_000, HOUR, "1h"],
+    ["skips", -5_000, HOUR, undefined],
+    ["applies", 2_000, HOUR, undefined],
+    ["applies", -40_000, HOUR, "1h"],
+    ["skips", -55_000, 24 * HOUR, undefined],
+    ["applies", -65_000, 24 * HOUR, undefined],
     ["applies", 2_000, HOUR, 0],
     ["skips", 200_000, HOUR, "5m"],
     ["applies", 100_000, 60_000, "5m"],
@@ -203,6 +245,83 @@ describe("RingholdStore", () => {
       }
     },
   );
+
+  test.each([["touch"], ["compareAndSet", "id"]])(
+    "%s never lets a session end before its cookie",
+    async (name, ...args) => {
+      const own = new RingholdStore({ cache, prefix: "margin:" });
+      await own.set("id", { cookie: later(HOUR) });
+      const versions = new Set();
+
+      for (const addedMs of [1_000, 10_000, 20_000]) {
+        const cookie = { ...later(HOUR), expires: new Date(Date.now() + HOUR + addedMs) };
+        await own.get("id");
+        await own[name]("id", ...args, { cookie });
+
+        const { expiresAt, value, version } = await cache.getEntry("margin:id");
+        const endsAt =
+          name === "touch" ? expiresAt : Math.min(expiresAt, Date.parse(JSON.parse(value).cookie.expires));
+        expect(endsAt).toBeGreaterThanOrEqual(cookie.expires.getTime());
+        versions.add(version);
+      }
+
+      expect(versions.size).toBe(1);
+    },
+  );
+
+  test("each method returns a promise of its result when it has no callback", async () => {
+    const own = new RingholdStore({ cache, prefix: "promises:" });
+
+    await own.set("a", { cookie: {}, user: "Ada" });
+
+    expect([await own.get("a"), await own.ids(), await own.length()]).toMatchObject([
+      { user: "Ada" },
+      ["a"],
+      1,
+    ]);
+    expect([await own.destroy("a"), await own.all()]).toEqual([true, []]);
+  });
+
+  test("a failed destroy rejects its promise, and is no unhandled rejection when that is discarded", async () => {
+    const closed = await connect(process.env.RINGHOLD_URL);
+    await closed.close();
+    const [broken, onUnhandled] = [new RingholdStore({ cache: closed }), vi.fn()];
+    process.on("unhandledRejection", onUnhandled);
+    onTestFinished(() => process.off("unhandledRejection", onUnhandled));
+
+    broken.destroy("a");
+
+    await expect(broken.destroy("a")).rejects.toMatchObject({ code: "ERR_CLOSED" });
+    await new Promise(setImmediate);
+    expect(onUnhandled).not.toHaveBeenCalled();
+  });
+
+  test.each([
+    ["disableTouch", 1],
+    ["disableTTL", Number.NaN],
+  ])("with %s, a touched session is kept for %d minutes", async (option, minutes) => {
+    const own = new RingholdStore({ cache, prefix: "own:", [option]: true });
+    await own.set(option, { cookie: later(60_000) });
+
+    await own.touch(option, { cookie: later(HOUR) });
+
+    expect(Math.round((await ttlOf(option)) / 60_000)).toBe(minutes);
+  });
+
+  test("set stores a new object under the ID of a destroyed session, but not a loaded one", async () => {
+    await store.set("again", { cookie: {} });
+    const loaded = await store.get("again");
+    await store.destroy("again");
+
+    await store.set("again", loaded);
+    expect(await store.get("again")).toBeNull();
+    await store.set("again", { cookie: {} });
+    expect(await store.get("again")).not.toBeNull();
+  });
+
+  test.each([3_600, 86_400, 2_592_000, "soon"])("the constructor refuses the ttl %j", (ttl) => {
+    expect(() => new RingholdStore({ cache, ttl })).toThrow(/Option ttl/);
+  });
 
   test("the constructor throws ERR_INVALID_OPTION for a touchAfter that is no duration", () => {
     for (const touchAfter of ["soon", -1])

@@ -14,7 +14,10 @@ vitest.afterAll(() => cache.close());
 vitest.describe.each([
   ["KeyvRinghold", () => new KeyvRinghold(cache)],
   ["@keyv/redis", () => new KeyvRedis(`redis://${process.env.REDIS_ADDRESSES.split(",").at(-1)}`)],
-])("%s", (_name, store) => {
+])("%s", (name, store) => {
   keyvTestSuite(vitest, Keyv, store);
-  keyvIteratorTests(vitest, Keyv, store);
+  // One case gives a store to two Keyv instances, which KeyvRinghold refuses.
+  const isRefused = (title) => name === "KeyvRinghold" && title.includes("from other namespaces");
+  const it = (title, run) => (isRefused(title) ? vitest.it.fails : vitest.it)(title, run);
+  keyvIteratorTests({ ...vitest, it }, Keyv, store);
 });

@@ -199,14 +199,14 @@ describe("pageCacheHandler", () => {
     expect(await handlerOfBuild(cache, "two").get("/other", PAGES)).toBeNull();
   });
 
-  test("serves prerendered pages in an outage, as stale if they have tags or a period", async () => {
-    expect(await staleOf(handlerOfBuild(closed))).toEqual([false, true, true]);
+  test("serves prerendered pages in an outage, as stale", async () => {
+    expect(await staleOf(handlerOfBuild(closed))).toEqual([true, true, true]);
   });
 
   test.each([
     ["as built when the cache is older than the build", -60_000, {}, [false, false, false]],
-    ["as stale, unless static, when the cache is younger", 60_000, {}, [false, true, true]],
-    ["all as stale without keepStaticPages", 60_000, { keepStaticPages: false }, [true, true, true]],
+    ["as stale, unless static ones are kept", 60_000, { keepStaticPages: true }, [false, true, true]],
+    ["all as stale without keepStaticPages", 60_000, {}, [true, true, true]],
   ])("serves prerendered pages %s", async (prefix, afterMs, options, expected) => {
     await cache.set(`${prefix}since`, Date.now() + afterMs);
 

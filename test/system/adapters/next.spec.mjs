@@ -221,18 +221,18 @@ describe("Next.js", () => {
     },
   );
 
-  test("a new container renews only the pages with tags, and fails none, when the cache has been emptied", async () => {
+  test("a new container renews the pages that it can render, and fails none, when the cache has been emptied", async () => {
     await cache.clear();
     rmSync(join(app, ".next/server/ringhold-replaced.txt"));
     const built = stampIn(readFileSync(join(app, ".next/server/app/index.html"), "utf8"));
     const server = await serve(env);
-    const kept = ["/built", ...BUILD_ONLY];
 
-    for (const path of kept) expect(await stampAt(server + path), path).toBe("build");
+    for (const path of ["/built", ...BUILD_ONLY]) expect(await stampAt(server + path), path).toBe("build");
     expect(await stampAt(server)).toBe(built);
     await vi.waitFor(async () => expect(await stampAt(server)).not.toBe(built), 30_000);
+    await vi.waitFor(async () => expect(await stampAt(`${server}/built`)).toBe("server"), 30_000);
 
     await settled(server);
-    for (const path of kept) expect(await stampAt(server + path), path).toBe("build");
+    for (const path of BUILD_ONLY) expect(await stampAt(server + path), path).toBe("build");
   });
 });

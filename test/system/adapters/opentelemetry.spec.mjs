@@ -27,6 +27,9 @@ const manager = {
   disable: () => manager,
 };
 context.setGlobalContextManager(manager);
+// As in a module that exports its cache, this runs before the SDK has started.
+const cache = instrument(await connect(process.env.RINGHOLD_URL));
+await cache.has("before the start");
 const spans = new InMemorySpanExporter();
 trace.setGlobalTracerProvider(
   new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spans })] }),
@@ -35,7 +38,6 @@ const exporter = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
 const reader = new PeriodicExportingMetricReader({ exporter, exportIntervalMillis: 3_600_000 });
 metrics.setGlobalMeterProvider(new MeterProvider({ readers: [reader] }));
 
-const cache = instrument(await connect(process.env.RINGHOLD_URL));
 afterAll(() => cache.close());
 beforeEach(() => spans.reset());
 const told = () => spans.getFinishedSpans().map(({ name, attributes }) => ({ name, ...attributes }));

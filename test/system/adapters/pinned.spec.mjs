@@ -1,13 +1,14 @@
-// Tests pinned (never evicted) entries through the adapters, including pinned sessions on a full node.
+// What the adapters' entries become on a full node: pinned (never evicted), or evicted last.
 
 import { promisify } from "node:util";
+import { BentoCache, bentostore } from "bentocache";
 import * as flexible from "rate-limiter-flexible";
 import { connect } from "ringhold";
 import { ApolloCache } from "ringhold/apollo";
 import { ringholdDriver } from "ringhold/bentocache";
 import { RingholdStore } from "ringhold/express-session";
 import { KeyvRinghold } from "ringhold/keyv";
-import { pageCacheHandler } from "ringhold/next";
+import { componentCacheHandler, pageCacheHandler } from "ringhold/next";
 import { fastifyStore, flexibleLimiter, RateLimitStore } from "ringhold/rate-limit";
 import unstorageDriver from "ringhold/unstorage";
 import { afterAll, expect, test } from "vitest";
@@ -40,30 +41,42 @@ test.each([
   expect(await view.getEntry(key, { read: "quorum" })).toMatchObject({ pinned: true });
 });
 
-test("Pinned sessions outlive unpinned ones in a full node, and fail with ERR_FULL at half of it", {
-  tags: "soak",
-}, async () => {
+test("Sessions, counters and the records of invalidated tags outlast cached values in a full node", async () => {
   const cache = await smallCache();
-  const [pinned, plain] = [true, false].map(
-    (pinned) => new RingholdStore({ cache, prefix: `${pinned}:`, pinned }),
-  );
-  const session = { cookie: {}, data: "x".repeat(64 * 1024) };
-  for (const store of [pinned, plain]) {
-    for (let id = 0; id < 20; id++) await call(store, "set", `${id}`, session);
-  }
+  const stores = { shared: bentostore().useL2Layer(ringholdDriver({ cache })) };
+  await new RingholdStore({ cache }).set("ada", { cookie: {} });
+  await new RateLimitStore({ cache }).increment("ada");
+  await new (flexibleLimiter(flexible))({ storeClient: cache, points: 1, duration: 600 }).block("ada", 600);
+  await componentCacheHandler(cache).updateTags(["_N_T_/prices"]);
+  await new BentoCache({ default: "shared", stores }).deleteByTag({ tags: ["prices"] });
+  const kept = [];
+  for await (const key of cache.keys()) kept.push(key);
+  await cache.set("control", 1);
 
-  // Write four times the node's memory. Each entry is also read, so eviction prefers the idle sessions.
+  // Write four times the node's memory. Each entry is also read, so eviction prefers the idle ones.
   for (let index = 0; index < 1024; index++) {
-    await cache.set(`filler:${index}`, session.data);
+    await cache.set(`filler:${index}`, "x".repeat(64 * 1024));
     await cache.has(`filler:${index}`);
   }
 
-  expect(await call(plain, "length")).toBeLessThan(20);
-  expect(await call(pinned, "length")).toBe(20);
+  expect(await cache.has("control")).toBe(false);
+  expect((await cache.getMany(kept)).map((value) => value !== undefined)).toEqual(Array(5).fill(true));
+});
+
+test.each([
+  ["Pinned sessions fail with ERR_FULL at half of a node", true, "ERR_FULL"],
+  ["Other sessions never fail, and leave room for pinned entries", false, true],
+])("%s", async (_, pinned, expected) => {
+  const cache = await smallCache();
+  const store = new RingholdStore({ cache, pinned });
+  const session = { cookie: {}, data: "x".repeat(64 * 1024) };
+
   const fill = async () => {
-    for (let id = 20; id < 256; id++) await call(pinned, "set", `${id}`, session);
+    for (let id = 0; id < 400; id++) await store.set(`${id}`, session);
+    return cache.set("pinned", session, { pinned: true });
   };
-  await expect(fill()).rejects.toMatchObject({ code: "ERR_FULL" });
+
+  expect(await fill().catch(({ code }) => code)).toBe(expected);
 });
 
 test.each([

@@ -95,12 +95,6 @@ test.each(["/", "/own"])("Fastify applications count %s apart when their prefixe
   expect(responses.map(({ statusCode }) => statusCode)).toEqual([200, 200, 429, 429]);
 });
 
-test("Fastify's counters have the names of its Redis store when no prefix is given", async () => {
-  await (await newFastify(undefined))();
-
-  expect(await caches[0].get("fastify-rate-limit-127.0.0.1")).toBe(1);
-});
-
 test("A Fastify store that the application constructs itself takes a nameSpace", async () => {
   const store = new (fastifyStore(caches[0]))({ nameSpace: "direct:" });
 

@@ -8,7 +8,6 @@ import * as flexible from "rate-limiter-flexible";
 import { connect } from "ringhold";
 import { ApolloCache } from "ringhold/apollo";
 import { ringholdDriver } from "ringhold/bentocache";
-import { queryCache } from "ringhold/drizzle";
 import { RingholdStore } from "ringhold/express-session";
 import { KeyvRinghold } from "ringhold/keyv";
 import { flexibleLimiter, RateLimitStore } from "ringhold/rate-limit";
@@ -46,8 +45,6 @@ test.each([
   ["bentocache", (cache) => ringholdDriver({}).factory({ cache }).set("a", "1", "600000")],
   ["unstorage", (cache) => unstorageDriver({ cache, ttl: "600" }).setItem("a", "1")],
   ["Apollo", (cache) => new ApolloCache(cache).set("a", "1", { ttl: "600" })],
-  ["Drizzle's ex", (cache) => queryCache(cache).put("a", [], [], false, { ex: "600" })],
-  ["Drizzle's px", (cache) => queryCache(cache).put("a", [], [], false, { px: "600000" })],
   ["sessions", (cache) => saveSession(cache, "600")],
   ["sessions with a function", (cache) => saveSession(cache, () => "600")],
   ["express-rate-limit", (cache) => countRequest(cache, "600000")],

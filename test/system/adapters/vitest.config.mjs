@@ -7,7 +7,7 @@ const PREVIOUS = join(import.meta.dirname, "previous");
 
 /** The specs of libraries that have a previous major version. */
 const WITH_PREVIOUS = [
-  ...["apollo", "express-session", "keyv", "keyv-suite"],
+  ...["apollo", "default-prefixes", "express-session", "keyv", "keyv-suite"],
   ...["manual", "next", "opentelemetry", "rate-limit", "unstorage"],
 ].map((name) => `${name}.spec.mjs`);
 

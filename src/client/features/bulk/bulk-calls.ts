@@ -36,6 +36,7 @@ import { scanKeys, sweepSlots } from "./scatter-gather.ts";
 /** What {@link Cache.setMany} takes: pairs, objects, a Map, or an object of values by key. */
 export type ManyEntries<V = unknown> = EntryList<V> | Readonly<Record<string, V>>;
 
+/** The entries of `setMany` as a list: pairs, or objects with options of their own. */
 export type EntryList<V> = Iterable<readonly [string, V] | ManyEntry<V>>;
 
 export interface BulkCallsParts {

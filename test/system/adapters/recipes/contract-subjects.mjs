@@ -60,11 +60,6 @@ export const STORES = {
     };
   },
   "Better Auth": async (cache) => (await recipe("auth.ts", cache)).auth.options.secondaryStorage,
-  Drizzle: async (cache) => {
-    const { get, put } = (await recipe("query-cache.ts", cache)).queryCache;
-    const set = (key, rows) => put(key, rows, ["users"], true);
-    return { get, set, sample: (text) => [[text, BYTES, DATE]], goesOn: true };
-  },
   "the NestJS recipe": async (cache) => {
     const { get, set } = (await nest(cache)).get(CACHE_MANAGER);
     return { get, set, sample: (text) => ({ text, bytes: BYTES }), goesOn: true };

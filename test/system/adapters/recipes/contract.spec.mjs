@@ -6,8 +6,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
+import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { connect, startNode } from "ringhold";
-import { queryCache } from "ringhold/drizzle";
+import { queryCache, trackWrites } from "ringhold/drizzle";
 import { RingholdStore } from "ringhold/express-session";
 import { RateLimitStore } from "ringhold/rate-limit";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
@@ -81,6 +83,16 @@ async function restrictedCache() {
   return open((await start({ secret: crypto.randomUUID(), usersFile })).url, { user: "app", secret });
 }
 
+const USERS = sqliteTable("users", { id: integer() });
+
+/** Returns a Drizzle database, and a cached query whose result is how many have reached the database. */
+function countedSelect(cache, options) {
+  let count = 0;
+  const query = async (sql) => ({ rows: sql.startsWith("select") ? [[++count]] : [] });
+  const db = trackWrites(drizzle(query, { cache: queryCache(cache, options) }));
+  return { db, select: async () => (await db.select().from(USERS).$withCache())[0].id };
+}
+
 const shared = await open(process.env.RINGHOLD_URL, { timeout: 10_000 });
 const restricted = await restrictedCache();
 
@@ -149,6 +161,7 @@ describe.each([
 
   test.each([
     ["Drizzle's invalidation", queryCache(cache), (store) => store.onMutate({ tables: "users" })],
+    ["Drizzle's query", countedSelect(cache), ({ select }) => select()],
     ["a rate limiter's decrement", new RateLimitStore({ cache }), (store) => store.decrement("a")],
   ])("%s warns, and does not reject", (_, store, call) =>
     expectReported({ goesOn: true }, () => call(store)),
@@ -158,23 +171,22 @@ describe.each([
 test("A lasting failure is reported again after a minute, with the number of those in between", async () => {
   const closed = await open(process.env.RINGHOLD_URL);
   await closed.close();
-  const { get } = queryCache(closed);
-  await Promise.all(repeat(5, () => get("a")));
+  const invalidate = queryCache(closed).onMutate.bind(undefined, { tables: "users" });
+  await Promise.all(repeat(5, invalidate));
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
 
-  await get("a").finally(() => clock.mockRestore());
+  await invalidate().finally(() => clock.mockRestore());
 
   expect(warn.mock.calls.map(([text]) => text.includes("and 4 more"))).toEqual([false, true]);
 });
 
 test("Drizzle's invalidation removes a query when the user is limited to a prefix", async () => {
-  const { get, put, onMutate } = queryCache(await restrictedCache(), { prefix: "own:" });
-  await put("a", [], ["users"], false);
-  expect(await get("a")).toEqual([]);
+  const { select, db } = countedSelect(await restrictedCache(), { prefix: "own:" });
+  expect([await select(), await select()]).toEqual([1, 1]);
 
-  await onMutate({ tables: ["users"] });
+  await db.delete(USERS);
 
-  expect(await get("a")).toBeUndefined();
+  expect(await select()).toBe(2);
 });
 
 describe("An application that keeps running", () => {

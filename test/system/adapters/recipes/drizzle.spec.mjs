@@ -2,7 +2,10 @@
 // invalidate after raw SQL, so rows that outlive a raw `delete` come from the cache.
 
 import { deepStrictEqual } from "node:assert";
-import { getTableColumns, sql } from "drizzle-orm";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { getTableColumns, inArray, sql } from "drizzle-orm";
 import { drizzle as libsql } from "drizzle-orm/libsql";
 import { int, mysqlSchema } from "drizzle-orm/mysql-core";
 import { drizzle as mysql2 } from "drizzle-orm/mysql2";
@@ -10,8 +13,9 @@ import { drizzle as nodePostgres } from "drizzle-orm/node-postgres";
 import { integer, pgSchema } from "drizzle-orm/pg-core";
 import { drizzle as postgresJs } from "drizzle-orm/postgres-js";
 import { integer as sqliteInteger, sqliteTableCreator } from "drizzle-orm/sqlite-core";
+import { drizzle as sqliteProxy } from "drizzle-orm/sqlite-proxy";
 import { connect } from "ringhold";
-import { queryCache } from "ringhold/drizzle";
+import { queryCache, trackWrites } from "ringhold/drizzle";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { hasMariaDb, hasPostgres, startMariaDb, startPostgres } from "./databases.mjs";
 import { MYSQL_COLUMNS, POSTGRES_COLUMNS, SQLITE_COLUMNS } from "./drizzle-columns.mjs";
@@ -19,6 +23,8 @@ import { MYSQL_COLUMNS, POSTGRES_COLUMNS, SQLITE_COLUMNS } from "./drizzle-colum
 const cache = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
 const [mariaDb, postgres] = await Promise.all([hasMariaDb && startMariaDb(), hasPostgres && startPostgres()]);
 afterAll(() => Promise.all([cache.close(), postgres.stop?.(), mariaDb.stop?.()]));
+const folder = mkdtempSync(join(tmpdir(), "ringhold-drizzle-"));
+afterAll(() => rmSync(folder, { recursive: true }));
 beforeEach(() => cache.view("drizzle:").clear());
 
 const POSTGRES = {
@@ -28,6 +34,7 @@ const POSTGRES = {
   table: pgSchema("shop").table,
   columns: POSTGRES_COLUMNS,
   id: integer,
+  elsewhere: { database: "template1" },
 };
 const DRIVERS = {
   "node-postgres": { ...POSTGRES, drizzle: nodePostgres },
@@ -39,26 +46,29 @@ const DRIVERS = {
     table: mysqlSchema("shop").table,
     columns: MYSQL_COLUMNS,
     id: int,
+    elsewhere: { database: "information_schema" },
   },
   libSQL: {
     drizzle: libsql,
-    connection: { url: ":memory:" },
+    connection: { url: `file:${folder}/shop.db` },
     table: sqliteTableCreator((name) => `shop_${name}`),
     columns: SQLITE_COLUMNS,
     id: sqliteInteger,
+    elsewhere: { url: ":memory:" },
   },
 };
 
-for (const [name, { drizzle, connection, setUp, table, columns, id }] of Object.entries(DRIVERS))
+for (const [name, { drizzle, connection, setUp, table, columns, id, elsewhere }] of Object.entries(DRIVERS))
   describe.runIf(connection)(`A cached query of ${name}`, () => {
     let db;
     const run = (query) => (db.run ? db.run(query) : db.execute(query));
     const items = table("items", { id: id() });
+    const grants = table("grants", { id: id() });
     const count = async (options) => (await db.select().from(items).$withCache(options)).length;
     beforeAll(async () => {
-      db = drizzle({ connection, cache: queryCache(cache) });
+      db = trackWrites(drizzle({ connection, cache: queryCache(cache) }));
       if (setUp) await run(sql.raw(setUp));
-      await run(sql`create table ${items} (id integer)`);
+      for (const one of [items, grants]) await run(sql`create table ${one} (id integer)`);
       return () => db.$client.end?.();
     });
     beforeEach(async () => void (await run(sql`delete from ${items}`)));
@@ -97,29 +107,188 @@ for (const [name, { drizzle, connection, setUp, table, columns, id }] of Object.
       expect(await count(options)).toBe(1);
     });
 
+    test("has the committed rows after it ran beside a transaction", async () => {
+      await db.transaction(async (tx) => {
+        await tx.transaction((inner) => inner.insert(items).values({ id: 1 }));
+        expect([await count(), await count()]).toEqual([0, 0]);
+      });
+
+      expect(await count()).toBe(1);
+    });
+
+    test("neither reads nor stores rows within a transaction", async () => {
+      await count();
+      const rolledBack = db.transaction(async (tx) => {
+        await tx.insert(items).values({ id: 1 });
+        const rowsOf = (one) => one.select().from(items).$withCache();
+        expect([await rowsOf(tx), await tx.transaction(rowsOf)]).toEqual([[{ id: 1 }], [{ id: 1 }]]);
+        tx.rollback();
+      });
+
+      await expect(rolledBack).rejects.toThrow("Rollback");
+
+      expect(await count()).toBe(0);
+    });
+
+    test("reaches the database again after a write to the table of a subquery", async () => {
+      const granted = () =>
+        db
+          .select()
+          .from(items)
+          .where(inArray(items.id, db.select().from(grants)))
+          .$withCache();
+      for (const one of [items, grants]) await db.insert(one).values({ id: 1 });
+      expect([await granted(), await granted()].flat()).toHaveLength(2);
+
+      await db.delete(grants);
+
+      expect(await granted()).toEqual([]);
+    });
+
+    test.runIf(name === "libSQL")("reaches the database again after a batch", async () => {
+      for (const _ of [1, 2]) await count();
+
+      await db.batch([db.insert(items).values({ id: 1 })]);
+
+      expect(await count()).toBe(1);
+    });
+
+    test.each([
+      [
+        "is shared with another client of its database, if that has an address",
+        {},
+        name === "libSQL" ? 1 : 0,
+      ],
+      ["is not shared with another database", elsewhere, name === "mysql2" ? 1 : "no such table"],
+    ])("%s", async (_, settings, expected) => {
+      const other = trackWrites(
+        drizzle({ connection: { ...connection, ...settings }, cache: queryCache(cache) }),
+      );
+      onTestFinished(() => other.$client.end?.());
+      for (const _ of [1, 2]) await count();
+      await run(sql`insert into ${items} values (1)`);
+
+      const rows = other.select().from(items).$withCache();
+
+      expect(
+        await rows.then(
+          ({ length }) => length,
+          () => "no such table",
+        ),
+      ).toBe(expected);
+    });
+
     test.each([
       ["no option", 1, () => undefined],
       ["ex", 10, () => ({ ex: 600 })],
       ["px", 10, () => ({ px: 600_000 })],
+      ["ex as text", 10, () => ({ ex: "600" })],
+      ["px as text", 10, () => ({ px: "600000" })],
       ["exat", 10, () => ({ exat: Math.floor(Date.now() / 1000) + 600 })],
       ["pxat", 10, () => ({ pxat: Date.now() + 600_000 })],
       ["keepTtl and hexOptions", 1, () => ({ keepTtl: true, hexOptions: "NX" })],
       ["a past exat", 0, () => ({ exat: 1 })],
     ])("with %s is kept for %i minutes", async (_, minutes, configOf) => {
-      await count({ tag: "timed", config: configOf() });
+      const options = { config: configOf() };
 
-      const entry = await cache.getEntry("drizzle:query:timed");
+      // The second query waits until the first one's rows are stored.
+      for (const _ of [1, 2]) await count(options);
+
+      const entry = await onlyEntry("drizzle:");
       expect(entry ? Math.round((entry.expiresAt - Date.now()) / 60_000) : 0).toBe(minutes);
     });
   });
 
+async function onlyEntry(prefix) {
+  const { value: key } = await cache.keys({ prefix }).next();
+  return key && cache.getEntry(key);
+}
+
+const USERS = sqliteTableCreator((name) => name)("users", { id: sqliteInteger() });
+
+/** A database on one connection, whose statements `answer` runs. `idOf` makes a cached query. */
+function scripted(answer, options) {
+  const db = trackWrites(
+    sqliteProxy(async (text) => ({ rows: [[await answer(text)]] }), { cache: queryCache(cache, options) }),
+  );
+  return { db, idOf: async () => (await db.select().from(USERS).$withCache())[0].id };
+}
+
+test.each(["select", "update"])(
+  "A query has the new row when a slow %s overlapped the other",
+  async (slow) => {
+    let row = "old";
+    let meanwhile;
+    const { db, idOf } = scripted(async (text) => {
+      const read = row;
+      if (text.startsWith(slow)) await meanwhile.shift()?.();
+      if (text.startsWith("update")) row = "new";
+      return read;
+    });
+    const calls = { select: () => idOf().then(idOf), update: () => db.update(USERS).set({ id: 1 }) };
+    meanwhile = [slow === "select" ? calls.update : calls.select];
+
+    await calls[slow]();
+
+    expect([meanwhile, await idOf()]).toEqual([[], "new"]);
+  },
+);
+
+test.each([
+  ["transaction()", (db, run) => db.transaction(run)],
+  [
+    "raw SQL",
+    (db, run) =>
+      db
+        .run(sql`begin`)
+        .then(run)
+        .then(() => db.run(sql`rollback`)),
+  ],
+])("A query stores nothing while %s has a transaction open on its connection", async (_, inTransaction) => {
+  let selects = 0;
+  const { db, idOf } = scripted((text) => text.startsWith("select") && ++selects);
+
+  await inTransaction(db, async () => expect([await idOf(), await idOf()]).toEqual([1, 2]));
+
+  expect([await idOf(), await idOf()]).toEqual([3, 3]);
+});
+
+test("A query rejects with the database's error, after one attempt", async () => {
+  const answer = vi.fn(() => Promise.reject(new Error("locked")));
+
+  await expect(scripted(answer).idOf()).rejects.toMatchObject({ cause: { message: "locked" } });
+
+  expect(answer).toHaveBeenCalledOnce();
+});
+
+test("Clients without an address share their queries when they have a prefix of their own", async () => {
+  const [one, two] = [1, 2].map((id) => scripted(() => id, { prefix: "named:" }));
+
+  expect([await one.idOf(), await two.idOf()]).toEqual([1, 1]);
+});
+
 test('queryCache stores a plain select under its prefix and ttl when the strategy is "all"', async () => {
-  const db = libsql(":memory:", { cache: queryCache(cache, { prefix: "all:", ttl: "2h", strategy: "all" }) });
+  const { db } = scripted(() => 1, { prefix: "all:", ttl: "2h", strategy: "all" });
 
-  await db.select({ name: sql`name` }).from(sql`sqlite_master`);
+  for (const _ of [1, 2]) await db.select().from(USERS);
 
-  const { value: key } = await cache.keys({ prefix: "all:" }).next();
-  expect((await cache.getEntry(key)).expiresAt).toBeGreaterThan(Date.now() + 3_600_000);
+  expect((await onlyEntry("all:")).expiresAt).toBeGreaterThan(Date.now() + 3_600_000);
+});
+
+test("A database that is not tracked warns, and caches nothing", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const answer = vi.fn(async () => ({ rows: [] }));
+  const db = sqliteProxy(answer, { cache: queryCache(cache) });
+
+  for (const _ of [1, 2]) await db.select().from(USERS).$withCache();
+
+  expect(answer).toHaveBeenCalledTimes(2);
+  expect(warn.mock.calls).toMatchObject([[expect.stringContaining("trackWrites"), {}]]);
+});
+
+test("trackWrites throws when the database has no queryCache", () => {
+  expect(() => trackWrites(libsql(":memory:"))).toThrow(/queryCache/);
 });
 
 test("queryCache throws when the strategy is unknown", () => {
@@ -129,10 +298,9 @@ test("queryCache throws when the strategy is unknown", () => {
 test("queryCache warns and stores nothing when a row has a class instance", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
-  const queries = queryCache(cache);
+  const { idOf } = scripted(() => new (class Money {})());
 
-  await queries.put("money", { rows: [[new (class Money {})()]] }, [], false);
+  for (const _ of [1, 2]) expect((await idOf()).constructor.name).toBe("Money");
 
-  expect(await queries.get("money")).toBeUndefined();
   expect(warn.mock.calls).toMatchObject([[expect.stringContaining("fromDriver"), {}]]);
 });

@@ -15,6 +15,7 @@ import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { connect } from "ringhold";
 import { secondaryStorage } from "ringhold/better-auth";
+import { trackWrites } from "ringhold/drizzle";
 import { RingholdThrottlerStorage } from "ringhold/nestjs";
 import initSqlJs from "sql.js";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
@@ -38,8 +39,10 @@ beforeAll(async () => {
   writeFileSync(
     join(folder, "types.ts"),
     `import type { Cache } from "drizzle-orm/cache/core";
+    import { drizzle } from "drizzle-orm/node-postgres";
+    import { trackWrites } from "ringhold/drizzle";
     import { queryCache } from "./query-cache.js";
-    queryCache satisfies Cache;`,
+    trackWrites(drizzle("", { cache: queryCache satisfies Cache })).select();`,
   );
   const compilerOptions = {
     module: "nodenext",
@@ -219,19 +222,21 @@ test("Better Auth answers a long path with 404, and a long reset token with 400"
   expect(await send("reset-password", { token: long, newPassword: "a long password" })).toBe(400);
 });
 
-test("Better Auth pins sessions, and nothing that an anonymous visitor creates", async () => {
+test("Better Auth pins sessions, and has what an anonymous visitor creates evicted last", async () => {
   const view = cache.view("pins:");
   const send = authOn(view);
   await send("sign-up/email", { name: "Ada", email: "ada@example.com", password: "a long password" });
   await send("request-password-reset", { email: "ada@example.com" });
 
   const kinds = new Set();
-  for await (const key of view.keys())
+  for await (const key of view.keys()) {
+    const { pinned, evictLast } = await view.getEntry(key);
     kinds.add(
-      `${/verification|sign-up|reset/.exec(key) ?? "session"} ${(await view.getEntry(key)).pinned ?? false}`,
+      `${/verification|sign-up|reset/.exec(key) ?? "session"} ${pinned ? "pinned" : evictLast && "last"}`,
     );
+  }
 
-  expect(kinds).toEqual(new Set(["session true", "verification false", "sign-up false", "reset false"]));
+  expect(kinds).toEqual(new Set(["session pinned", "verification last", "sign-up last", "reset last"]));
 });
 
 const BAN_REASON = "A reason that makes each session longer. ".repeat(10);
@@ -265,6 +270,23 @@ test.each([
   expect(await api.getSession(other)).toBeNull();
 });
 
+test("Better Auth does not bring back a session that is signed out while a request updates it", async () => {
+  const [own, other] = [secondaryStorage(cache), secondaryStorage(cache)];
+  const storage = { ...own };
+  const auth = betterAuth({
+    baseURL: "http://localhost",
+    secondaryStorage: storage,
+    emailAndPassword: { enabled: true },
+  });
+  const body = { name: "Eve", email: "eve@example.com", password: "a long password" };
+  const { token } = await auth.api.signUpEmail({ body });
+  storage.get = (key) => own.get(key).finally(() => key === token && other.delete(key));
+
+  await (await auth.$context).internalAdapter.updateSession(token, { userAgent: "another" });
+
+  expect(await other.get(token)).toBeNull();
+});
+
 test("secondaryStorage names the oldest Better Auth, and pins nothing, when an older one stores a count", async () => {
   const warned = once(process, "warning");
 
@@ -285,21 +307,19 @@ test.each([
   expect(Math.round(timeToExpire / 60)).toBe(10);
 });
 
-test("Better Auth limits requests by itself, and accepts no DPoP proof, while the cache is down", async () => {
+test("Better Auth refuses requests, and accepts no DPoP proof, while the cache is down", async () => {
   const down = await connect(await downUrl(), { lazy: true, timeout: 100 });
   onTestFinished(() => down.close());
   const send = authOn(down);
 
-  expect([await send("ok"), await send("ok"), await send("ok"), await send("ok")]).toEqual([
-    200, 200, 200, 429,
-  ]);
+  expect(await send("ok")).toBe(429);
   await expect(secondaryStorage(down).increment("dpop-proof:a", 60)).rejects.toThrow();
 });
 
 test("Drizzle repeats a query only after a write to its table, or an invalidation of its tag", async () => {
   const sqlite = new (await initSqlJs()).Database().run("create table users (id integer)");
   const query = async (text, values) => ({ rows: sqlite.exec(text, values)[0]?.values ?? [] });
-  const db = drizzle(query, { cache: (await load("query-cache.js")).queryCache });
+  const db = trackWrites(drizzle(query, { cache: (await load("query-cache.js")).queryCache }));
   const users = sqliteTable("users", { id: integer() });
   const count = async (options) => (await db.select().from(users).$withCache(options)).length;
   const counts = async () => [await count(), await count({ tag: "all" })];

@@ -2,7 +2,6 @@
 
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { RateLimitStore } from "../../../../src/adapters/rate-limit.ts";
 import { type Cache, connect, type EmbeddedNode, loaded, startNode } from "../../../../src/index.ts";
 
 let node: EmbeddedNode;
@@ -86,23 +85,3 @@ test("getOrSet publishes the error on the diagnostics channel when a loaded valu
 
   await vi.waitFor(() => expect(events).toContainEqual({ operation: "store", key: "pinned8", error }));
 });
-
-test.each([
-  [1, undefined, undefined, 3_600_000],
-  [1, undefined, undefined, 3_000],
-  [1, "a:", "a:", 3_600_000],
-  [0, "a:", "a:", 3_000],
-  [0, "a:", undefined, 3_600_000],
-])(
-  "RateLimitStore warns %i times of prefixes %s and %s with windows of 3000 and %i ms",
-  (count, one, other, windowMs) => {
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
-    const view = cache.view("app:");
-
-    new RateLimitStore({ cache: view, prefix: one }).init({ windowMs: 3_000 });
-    new RateLimitStore({ cache: view, prefix: other }).init({ windowMs });
-
-    expect(warn.mock.calls.filter(([text]) => `${text}`.includes("its own prefix"))).toHaveLength(count);
-  },
-);

@@ -1,6 +1,6 @@
 // The types that the calls infer, and the writes that a typed view refuses.
 
-import { type Cache, createCache, loaded } from "ringhold";
+import { type Cache, createCache, type EntryList, loaded } from "ringhold";
 import { KeyvRinghold } from "ringhold/keyv";
 import { loadUser, same, type User } from "./same.mjs";
 
@@ -19,6 +19,14 @@ export const { name } = await cache.getOrSet("u", ({ key }) => loadUser(key));
 export const [first] = await Promise.all([cache.getOrSet("u", ({ key }) => loadUser(key))]);
 same<User>()(first);
 same<string>()(name);
+
+// A loader with results of several types must be async.
+same<User | "none">()(
+  await cache.getOrSet("u", async ({ key }) => (key ? loadUser(key) : ("none" as const))),
+);
+
+// A declaration can name the parameters of setMany.
+same<EntryList<User>>()(new Map<string, User>() as EntryList<User>);
 
 // setMany takes the pairs of map().
 await cache.setMany(rows.map((row) => [row.id, row]));

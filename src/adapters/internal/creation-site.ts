@@ -1,0 +1,44 @@
+// Tells a second adapter from the same one that is created again, as by a hot reload or for each request.
+// Libraries give their stores no name, so the place in the program that creates an adapter stands for one.
+
+/** Enough to tell apart the callers of a helper function. Deeper frames vary from request to request. */
+const FRAMES_MAX = 3;
+/** Next.js copies a module into the bundle of each route, so one place in the source becomes many. */
+const COPIED_MODULE = /[/\\]\.next[/\\]|webpack-internal:/;
+
+/** How often each place has created an adapter since the program last yielded. */
+const RECENT: { batch?: Map<string, number> | undefined } = {};
+
+export interface CreationSite {
+  /** Equal for the same adapter of an unchanged program. Each turn of a loop has its own. */
+  readonly id: string;
+  /** The file of the creating call, which an edit does not change; "" if it is unknown. */
+  readonly file: string;
+  /** Equal for adapters that were created without the program yielding in between. */
+  readonly batch: object;
+}
+
+/** Returns the place that called `callee`, which must be running. */
+export function creationSite(callee: NewableFunction | CallableFunction): CreationSite {
+  const trace: { stack?: unknown } = {};
+  Error.captureStackTrace(trace, callee);
+  const frames = ownFrames(String(trace.stack));
+  if (RECENT.batch === undefined) queueMicrotask(() => (RECENT.batch = undefined));
+  RECENT.batch ??= new Map();
+  const { batch } = RECENT;
+  if (frames.some((frame) => COPIED_MODULE.test(frame))) return { id: "", file: "", batch };
+  const place = frames.join();
+  const turn = batch.get(place) ?? 0;
+  batch.set(place, turn + 1);
+  return { id: `${place}#${turn}`, file: frames[0]?.replace(/(:\d+)+$/, "") ?? "", batch };
+}
+
+/** Returns `FILE:LINE:COLUMN` of the application's innermost frames, up to the loader or an event. */
+function ownFrames(stack: string): readonly string[] {
+  const frames = stack.split("\n").slice(1);
+  const end = frames.findIndex((frame) => /\bnode:|at async /.test(frame));
+  return (end < 0 ? frames : frames.slice(0, end))
+    .filter((frame) => /:\d+\)?$/.test(frame) && !frame.includes("node_modules"))
+    .slice(0, FRAMES_MAX)
+    .map((frame) => frame.replace(/^\s*at (.*? \()?|\?[^:]*|\)$/g, ""));
+}
