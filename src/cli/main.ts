@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // Entry point of the `ringhold` command: handles output errors and runs the program in program.ts.
 
+import { endWithNpmScript } from "../local/parent-exit.ts";
 import { EXIT, errorLine } from "./errors.ts";
 import { printMessage } from "./output/output.ts";
 import { whenNpxEnds } from "./process/npx-exit-watcher.ts";
@@ -18,6 +19,8 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 process.stderr.on("error", () => {});
 
 whenNpxEnds(() => process.kill(process.pid, "SIGTERM"));
+// Only in this repository: another project's script may mean to leave the command running.
+if (process.env.npm_package_name === "ringhold") endWithNpmScript("start");
 
 /** Awaited by the built `main.js`: this file becomes CommonJS, which has no top-level await. */
 export const finished: Promise<void> = runProgram(process.argv.slice(2)).then((code) => {

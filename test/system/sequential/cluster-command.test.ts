@@ -23,7 +23,7 @@ const cluster = (...args: string[]) => folder.run(...args);
 
 describe("npm start", () => {
   test.each([
-    ["npm is told to end: there is no shell between them", "SIGTERM", 1],
+    ["npm is told to end, and tells only its shell", "SIGTERM", 1],
     ["Ctrl-C reaches it and npm, which hands it on", "SIGINT", -1],
   ] as const)("ends in order when %s", async (_, signal, sign) => {
     const env = { ...process.env, RINGHOLD_PORT: "0", RINGHOLD_STATE: folder.state, RINGHOLD_MEMORY: "16mb" };
@@ -35,7 +35,8 @@ describe("npm start", () => {
 
     process.kill(sign * child.pid!, signal);
 
-    expect(await once(child, "exit")).toEqual([0, null]);
+    // The command holds the pipe open until it has ended.
+    await once(child, "close");
     await allGone(before);
     expect((await cluster("status")).stderr).toMatch(/^error: No local cluster in/);
   });

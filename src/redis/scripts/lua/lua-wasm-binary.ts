@@ -1,6 +1,6 @@
 // Loads the Lua binary from the package `wasmoon-lua5.1`. The build replaces this file with one that loads a
-// copy of the binary (`esbuild.config.ts`). package.json pins the exact version, because `lua.ts` supplies
-// the binary's imports itself, and they are not a public interface of that package.
+// copy of the binary (`build/replacements.ts`). package.json pins the exact version, because `lua.ts`
+// supplies the binary's imports itself, and they are not a public interface of that package.
 
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";

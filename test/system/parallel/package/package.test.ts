@@ -103,19 +103,19 @@ const IMPORT = `import { CacheError, connect, startNode } from "ringhold";\n`;
 
 describe("The installed package", () => {
   test("holds what runs and nothing of our tools", () => {
-    expect(packed.filter((path) => !/^(dist|docs|cluster\/deploy)\//.test(path)).sort()).toEqual([
+    expect(packed.filter((path) => !/^(dist|src|docs|cluster\/deploy)\//.test(path)).sort()).toEqual([
       "CHANGELOG.md",
       "LICENSE",
       "README.md",
       "package.json",
     ]);
-    expect(packed.filter((path) => /attack|chaos|\.map$/.test(path))).toEqual([]);
+    expect(packed.filter((path) => /attack|chaos/.test(path))).toEqual([]);
     expect(packed).toContain("dist/LICENSES");
   });
 
   test("has dependencies that npm lists, and no copy of them where Node.js loads its code", async () => {
     const listed = await output("npm", "ls", "ws", "pino", "commander");
-    // esbuild writes the path of each source file above its code.
+    // The build writes the path of each source file above its code.
     const hasCopy = (path: string) =>
       /^\/\/ .*node_modules\//m.test(readFileSync(join(folder, "node_modules", "ringhold", path), "utf8"));
     const builds = packed.filter((path) => /\.c?js$/.test(path) && path.startsWith("dist/") && hasCopy(path));
@@ -124,11 +124,16 @@ describe("The installed package", () => {
     expect(new Set(builds.map((path) => path.split("/")[1]))).toEqual(new Set(["self-contained"]));
   });
 
-  test("names its files in a stack trace after their sources, without a hash", async () => {
+  test.each([
+    ["for Node.js", []],
+    ["for bundlers", ["--conditions=module"]],
+  ])("points to the line of its source in a stack trace of the build %s", async (_build, flags) => {
     const fail = `${IMPORT}await connect("a:1", { timeout: -1 }).catch(({ stack }) => console.log(stack));`;
 
-    expect(await output(process.execPath, file("stack.mjs", fail))).toMatch(/parts\/client-[a-z-]+\.cjs/);
-    expect(packed.filter((path) => /-[A-Z\d]{8}\./.test(path))).toEqual([]);
+    const stack = await output(process.execPath, "--enable-source-maps", ...flags, file("stack.mjs", fail));
+
+    const [, path, line] = /\((.*ringhold.src.*\.ts):(\d+):/.exec(stack)!;
+    expect(readFileSync(path!, "utf8").split("\n")[Number(line) - 1]).toContain("new CacheError(");
   });
 
   test("installs no @types package, which TypeScript 5 would compile with the application", () => {
@@ -178,7 +183,7 @@ describe("The installed package", () => {
 
     expect(
       packed
-        .filter(hasCore)
+        .filter((path) => path.startsWith("dist/") && hasCore(path))
         .map((path) => path.split("/")[1])
         .sort(),
     ).toEqual(["self-contained", "src"]);
