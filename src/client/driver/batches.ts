@@ -123,6 +123,6 @@ export class Batches {
   }
 }
 
-function isSameRead(a: GetOptions, b: GetOptions): boolean {
+export function isSameRead(a: GetOptions, b: GetOptions): boolean {
   return a === b || (a.want === b.want && a.read === b.read && a.readFrom === b.readFrom);
 }

@@ -100,20 +100,24 @@ function incrementOf(step: Step): Increment | undefined {
 function summedCount(steps: readonly Step[], ports: CombiningPorts): number {
   const first = incrementOf(steps[0]!);
   if (first === undefined) return 1;
-  const options = Object.keys(first) as (keyof Increment)[];
   let sum = first.by;
   let count = 1;
   for (; count < steps.length && ports.isClear(count, undefined); count++) {
     const step = steps[count]!; // below the length
     if (step.kind === "get" && !usesVersion(step)) continue;
     const next = incrementOf(step);
-    if (next === undefined || Object.keys(next).length !== options.length) break;
-    if (options.some((name) => name !== "by" && next[name] !== first[name])) break;
+    if (next === undefined || !isAlike(first, next) || !isAlike(next, first)) break;
     // A sum of fractions would round differently, and a sum of mixed signs could hide an overflow.
     if (!Number.isSafeInteger(sum) || !Number.isSafeInteger(sum + next.by) || sum * next.by < 0) break;
     sum += next.by;
   }
   return count;
+}
+
+function isAlike(a: Increment, b: Increment): boolean {
+  for (const name in a)
+    if (name !== "by" && a[name as keyof Increment] !== b[name as keyof Increment]) return false;
+  return true;
 }
 
 async function addUp(steps: readonly Step[], ports: CombiningPorts): Promise<readonly CallReply[]> {

@@ -1,7 +1,6 @@
 // One call between the moment that it is made and its result (`ordered-calls.ts`).
 
-import { assert } from "../../base/assert.ts";
-import type { CallRequest, Priority } from "../core/contract/state-machine-types.ts";
+import type { Priority } from "../core/contract/state-machine-types.ts";
 import { Ticket } from "../core/order/call-order.ts";
 import { type Step, subjectOf } from "../core/order/step.ts";
 import type { CallLimits } from "../driver/client-driver.ts";
@@ -11,7 +10,6 @@ import type { CallResult, Waiter } from "../driver/waiters.ts";
 export interface TimeLimit {
   /** When the call was made. */
   readonly startMs: number;
-  readonly timeoutMs: number;
   readonly deadlineMs: number;
   /** Whether the timeout is the default one, which does not run while a bulk call that it waits for moves. */
   readonly isIdleTimeout: boolean;
@@ -37,6 +35,7 @@ export class OrderedCall implements Waiter {
   readonly step: Step;
   readonly ticket: Ticket<OrderedCall>;
   readonly caller: Waiter;
+  readonly timeoutMs: number;
   readonly #onResult: OnResult;
   phase: Phase = "waiting";
   /** Whether the caller has its result, or has cancelled the call. */
@@ -47,13 +46,14 @@ export class OrderedCall implements Waiter {
   isRepaired = false;
   /** The ID of its last request; 0 if it has none, or that is in a batch of reads. */
   callId = 0;
-  /** `undefined` while the call has not waited, so that its timeout starts with its request. */
+  /** `undefined` for a read that has not waited: its timeout starts with its batch. */
   limit: TimeLimit | undefined;
   task: Task | undefined;
   /** While `checking`: the invalidations that were open when it began. */
   suspects: readonly Ticket<OrderedCall>[] | undefined;
 
-  constructor(step: Step, caller: Waiter, onResult: OnResult) {
+  constructor(step: Step, caller: Waiter, timeoutMs: number, onResult: OnResult) {
+    this.timeoutMs = timeoutMs;
     this.step = step;
     this.ticket = new Ticket<OrderedCall>(subjectOf(step), this);
     this.caller = caller;
@@ -71,15 +71,6 @@ export class OrderedCall implements Waiter {
   get isWrite(): boolean {
     const { access } = this.ticket;
     return access !== "read" && access !== "list";
-  }
-
-  /** The request of a call that has no task. */
-  get request(): CallRequest {
-    const { step } = this;
-    if (step.kind === "write") return step;
-    if ("request" in step) return step.request;
-    assert(step.kind === "get", "a call without a task to be a request");
-    return { kind: "get", key: step.key, ...step.get, ...(step.select && { select: step.select }) };
   }
 
   /** Receives the result of the call's request. */

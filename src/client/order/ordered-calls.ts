@@ -12,10 +12,9 @@
 
 import { CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { HEAD } from "../../core/store/value-head.ts";
 import { allowManyListeners } from "../../io/time/abort-signals.ts";
-import type { CallReply, CallRequest } from "../core/contract/state-machine-types.ts";
-import { CLIENT_TIMING } from "../core/contract/timeouts-and-limits.ts";
+import { nextTurn } from "../../io/time/real-timers.ts";
+import type { CallReply } from "../core/contract/state-machine-types.ts";
 import { CallOrder, dependsOnEntry, type EntryTags, type Subject } from "../core/order/call-order.ts";
 import { type Step, tagsIn } from "../core/order/step.ts";
 import { tooManyCalls } from "../core/requests/queued-calls.ts";
@@ -23,9 +22,14 @@ import { closedError, withApplied } from "../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
 import { type CallResult, type Scheduling, SingleWaiter, type Waiter } from "../driver/waiters.ts";
 import { type Group, groupBehind } from "./call-group.ts";
+import { checkOf, entryIn, releaseLease } from "./entry-check.ts";
 import { OrderedCall, type Task, type TimeLimit } from "./ordered-call.ts";
 import { isTransient, RemovalRepeater, type ScanKeys } from "./removal-repeater.ts";
+import { RequestSender } from "./request-sender.ts";
 import { WaitingCalls } from "./waiting-calls.ts";
+
+/** The most calls that wait for earlier ones. Further calls fail with ERR_OVERLOADED. */
+const WAITING_MAX = 1_000_000;
 
 export interface OrderLimits extends Scheduling {
   readonly timeoutMs: number;
@@ -39,14 +43,18 @@ export class OrderedCalls {
   readonly #order = new CallOrder<OrderedCall>();
   readonly #waiting: WaitingCalls;
   readonly #repeater: RemovalRepeater;
-  /** The reads of one bulk call that start together. */
-  #bulkReads: OrderedCall[] = [];
+  readonly #sender: RequestSender;
   #isStarting = false;
 
   constructor(driver: ClientDriver, scanKeys: ScanKeys) {
     this.#driver = driver;
     this.#repeater = new RemovalRepeater(driver, scanKeys);
-    this.#waiting = new WaitingCalls({ nowMs: () => driver.nowMs(), expire: (call) => this.#expire(call) });
+    this.#waiting = new WaitingCalls({
+      idleTimeoutMs: driver.options.isTimeoutGiven ? undefined : driver.options.timeoutMs,
+      nowMs: () => driver.nowMs(),
+      expire: (call) => this.#expire(call),
+    });
+    this.#sender = new RequestSender(driver, this.#waiting);
   }
 
   /** The number of calls that wait for an earlier call. */
@@ -56,18 +64,7 @@ export class OrderedCalls {
 
   /** Makes a call that cannot be cancelled, and passes its result to `caller`. */
   start(step: Step, timeoutMs: number, caller: Waiter): void {
-    const call = new OrderedCall(step, caller, this.#onResult);
-    const order = this.#order;
-    const isFree = !order.hasRanges && this.#repeater.failed.size === 0 && !this.#driver.isClosed;
-    this.#enter(call);
-    // The common case: with no other call in the way, the call needs no deadline of its own.
-    if (isFree && call.ticket.hasTurn && step.kind === "get" && step.select === undefined) {
-      order.markStarted(call.ticket);
-      call.phase = "sent";
-      this.#driver.batchRead(step.key, step.get, timeoutMs, call);
-    } else {
-      this.#admit(call, timeoutMs);
-    }
+    this.#admit(new OrderedCall(step, caller, timeoutMs, this.#onResult));
   }
 
   /**
@@ -80,15 +77,21 @@ export class OrderedCalls {
     if (signal?.aborted === true) return Promise.reject(signal.reason);
     let onAbort = (): void => {};
     const result = new Promise<CallReply>((resolve, reject) => {
-      const call = new OrderedCall(step, new SingleWaiter(resolve, reject, limits), this.#onResult);
+      const call = new OrderedCall(
+        step,
+        new SingleWaiter(resolve, reject, limits),
+        limits.timeoutMs,
+        this.#onResult,
+      );
       call.task = task && ((own) => task({ ...own, signal }));
       onAbort = () => {
         reject(signal?.reason);
         this.cancel([call]);
       };
       if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", onAbort, { once: true });
-      this.#enter(call);
-      this.#admit(call, limits.timeoutMs);
+      // A read in a batch could not be cancelled.
+      this.#waiting.limitOf(call);
+      this.#admit(call);
     });
     return signal === undefined ? result : result.finally(() => signal.removeEventListener("abort", onAbort));
   }
@@ -98,34 +101,28 @@ export class OrderedCalls {
     if (call.isWrite) this.onWrite?.(call.ticket);
   }
 
-  #admit(call: OrderedCall, timeoutMs: number): void {
-    const driver = this.#driver;
-    const { options } = driver;
-    const isIdleTimeout = !options.isTimeoutGiven && timeoutMs === options.timeoutMs;
-    const startMs = driver.nowMs();
-    call.limit = { startMs, timeoutMs, deadlineMs: startMs + timeoutMs, isIdleTimeout };
+  #admit(call: OrderedCall): void {
     const refusal = this.#refusalOf(call);
-    if (refusal === undefined) {
-      this.#order.want(call.ticket);
-      this.#startReady();
-      this.#wait(call);
-    } else {
-      this.#order.leave(call.ticket);
-      driver.refuse(call, refusal);
+    if (refusal !== undefined) {
+      this.#driver.refuse(call, refusal);
+      return;
     }
+    this.#enter(call);
+    this.#order.want(call.ticket);
+    this.#startReady();
+    this.#wait(call);
   }
 
-  #refusalOf({ caller, ticket, isWrite }: OrderedCall): CacheError | undefined {
+  #refusalOf({ caller, isWrite }: OrderedCall): CacheError | undefined {
     if (this.#driver.isClosed && caller.isSubCall !== true) return closedError(isWrite ? "no" : undefined);
-    const { pendingMax } = CLIENT_TIMING;
-    if (this.#waiting.size < pendingMax || (ticket.hasTurn && !this.#order.hasRanges)) return undefined;
+    if (this.#waiting.size < WAITING_MAX) return undefined;
     this.#driver.core.troubleCounts.refusals++;
-    return tooManyCalls(`More than ${pendingMax} calls wait for earlier calls on their keys`, isWrite);
+    return tooManyCalls(`More than ${WAITING_MAX} calls wait for earlier calls on their keys`, isWrite);
   }
 
   /** Gives a part of a bulk call its place in the order. It starts after {@link launch}, or for a later call. */
-  reserve(step: Step, limit: TimeLimit, caller: Waiter): OrderedCall {
-    const call = new OrderedCall(step, caller, this.#onResult);
+  reserve(step: Step, limit: TimeLimit & { readonly timeoutMs: number }, caller: Waiter): OrderedCall {
+    const call = new OrderedCall(step, caller, limit.timeoutMs, this.#onResult);
     call.limit = limit;
     this.#enter(call);
     return call;
@@ -172,12 +169,8 @@ export class OrderedCalls {
     if (this.#isStarting) return;
     this.#isStarting = true;
     try {
-      for (
-        let ticket = this.#order.next();
-        ticket !== undefined || this.#sendBulkReads();
-        ticket = this.#order.next()
-      )
-        if (ticket !== undefined) this.#begin(ticket.call);
+      do for (let ticket = this.#order.next(); ticket; ticket = this.#order.next()) this.#begin(ticket.call);
+      while (this.#sender.maybeFlush());
     } finally {
       this.#isStarting = false;
     }
@@ -194,7 +187,9 @@ export class OrderedCalls {
     }
     call.phase = "checking";
     call.suspects = suspects;
-    this.#request(call, checkRequestOf(call));
+    this.#sender.send(call, checkOf(call.step, ticket.key));
+    // The call may have to wait after its check.
+    this.#waiting.limitOf(call);
   }
 
   #proceed(call: OrderedCall): void {
@@ -204,37 +199,8 @@ export class OrderedCalls {
       return;
     }
     call.phase = "sent";
-    const { step, task } = call;
-    if (task !== undefined) {
-      void this.#runTask(call, task);
-    } else if (step.kind === "get" && call.priority === "bulk") {
-      if (this.#bulkReads[0]?.limit !== call.limit) this.#sendBulkReads();
-      this.#waiting.delete(call);
-      this.#bulkReads.push(call);
-    } else {
-      this.#request(call, call.request);
-    }
-  }
-
-  #request(call: OrderedCall, request: CallRequest): void {
-    this.#waiting.delete(call);
-    call.callId = this.#driver.start(request, this.#waiting.deadlineOf(call), call);
-  }
-
-  /** Returns whether there were any. */
-  #sendBulkReads(): boolean {
-    const [first] = this.#bulkReads;
-    if (first?.step.kind !== "get") return false;
-    const calls = this.#bulkReads.filter(({ isSettled }) => !isSettled);
-    this.#bulkReads = [];
-    const keys = calls.map(({ ticket }) => ticket.key);
-    const deadlineMs = this.#waiting.deadlineOf(first);
-    const callId = this.#driver.startGets(
-      { keys, get: first.step.get, deadlineMs, isPatient: first.isPatient },
-      calls,
-    );
-    for (const [index, call] of calls.entries()) call.callId = callId + index;
-    return true;
+    if (call.task === undefined) this.#sender.send(call, call.step);
+    else void this.#runTask(call, call.task);
   }
 
   readonly #onResult = (call: OrderedCall, result: CallResult, address: string | undefined): void => {
@@ -248,28 +214,20 @@ export class OrderedCalls {
       this.#end(call, withApplied(result, call.isWrite ? "no" : undefined));
       return;
     }
-    const entry = "found" in result && result.found ? result : undefined;
+    const entry = entryIn(result);
     // A user who may write the key but not read it cannot see its tags.
     const tags: EntryTags =
       result instanceof CacheError ? undefined : entry === undefined ? [] : tagsIn(entry);
     const isDeferred = this.#order.maybeDefer(call.ticket, call.suspects ?? [], tags);
     const isOutdated =
       entry !== undefined && !call.isRepaired && this.#repeater.covers(call.ticket.key, entry);
-    if ((isDeferred || isOutdated) && !(result instanceof CacheError)) this.#releaseLease(result);
+    if (isDeferred || isOutdated) releaseLease(this.#driver, result);
     if (isDeferred) {
       call.phase = "waiting";
       this.#wait(call);
     } else if (isOutdated) void this.#repair(call);
     else if (call.isWrite) this.#proceed(call);
     else this.#end(call, result);
-  }
-
-  /** Gives up the load lease that came with a reply which is not passed on. */
-  #releaseLease(reply: CallReply): void {
-    if (reply.kind !== "claimed" || reply.status !== "yours") return;
-    const { address: target, key, version } = reply;
-    const deadlineMs = this.#driver.nowMs() + this.#driver.options.timeoutMs;
-    this.#driver.start({ kind: "release", target, key, version, restMs: 0 }, deadlineMs, IGNORED);
   }
 
   async #repair(call: OrderedCall): Promise<void> {
@@ -314,15 +272,17 @@ export class OrderedCalls {
         ? calls.map(({ isWrite }) => (isWrite ? error : withApplied(error, undefined)))
         : [],
     );
-    // All leave first, because a caller may start calls when it gets its result.
+    const first = calls[0]!; // a group has a write
     for (const [index, call] of calls.entries()) {
       call.phase = "waiting";
       call.mustRunAlone = results.length === 0;
-      if (index < results.length) this.#order.leave(call.ticket);
+      if (call !== first && (index < results.length || call.isSettled)) this.#order.leave(call.ticket);
     }
-    for (const call of calls) if (call.isSettled) this.#order.leave(call.ticket);
-    if (results.length === 0 && !calls[0]!.isSettled) this.#begin(calls[0]!);
     for (const [index, result] of results.entries()) this.#settle(calls[index]!, result, undefined);
+    // The first call keeps the key until these callers have made their next calls, which then form one group.
+    await nextTurn();
+    if (first.isSettled) this.#order.leave(first.ticket);
+    else this.#begin(first);
     this.#startReady();
     release();
   }
@@ -344,7 +304,7 @@ export class OrderedCalls {
     const cause = isCombined
       ? "no answer"
       : "it waited for an earlier call of this client that concerns the same key";
-    const message = `Timed out after ${Math.round(call.limit!.timeoutMs)} ms (${cause})`; // it has waited
+    const message = `Timed out after ${Math.round(call.timeoutMs)} ms (${cause})`;
     const error = cacheErrorWithoutStack(code, message, call.isWrite ? { applied } : {});
     // Invariant 1.
     if (isCombined) this.#settle(call, error, undefined);
@@ -360,23 +320,9 @@ export class OrderedCalls {
   #settle(call: OrderedCall, result: CallResult, address: string | undefined): void {
     if (call.isSettled) return;
     call.isSettled = true;
-    const { caller, limit, step } = call;
-    if (limit !== undefined) this.#waiting.delete(call);
-    const mayRepeat = limit !== undefined && result instanceof CacheError;
-    caller.settle(mayRepeat ? this.#repeater.maybeRepeat(step, result, limit.startMs) : result, address);
+    this.#waiting.delete(call);
+    if (!(result instanceof CacheError)) call.caller.settle(result, address);
+    else
+      call.caller.settle(this.#repeater.maybeRepeat(call.step, result, this.#waiting.limitOf(call).startMs));
   }
-}
-
-const IGNORED: Waiter = Object.freeze({ isSubCall: true, settle: () => {} });
-
-/** A read that shows the entry's tags and version. For a call that reads, it also yields the call's result. */
-function checkRequestOf(call: OrderedCall): CallRequest {
-  const { step, ticket } = call;
-  if (step.kind === "claim") return step.request;
-  const head = { kind: "get", key: ticket.key, want: "entry", select: HEAD, skipsNear: true } as const;
-  if (step.kind !== "get") return head;
-  const { want, read, readFrom } = step.get;
-  if (want === "exists") return { ...head, read, readFrom };
-  const entry = { ...call.request, want: "entry", skipsNear: true } as const;
-  return want === "entry" ? call.request : (entry as CallRequest);
 }

@@ -1,7 +1,7 @@
 // The timeouts of the calls that have no request of their own in flight. The client's core times the others.
 
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
-import type { OrderedCall } from "./ordered-call.ts";
+import type { OrderedCall, TimeLimit } from "./ordered-call.ts";
 
 /** Finding the expired calls visits all of them, so it is done no more often than this. */
 const SCAN_SPACING_MS = 10;
@@ -11,6 +11,8 @@ const LATE_MS_MAX = 50;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface WaitingCallsPorts {
+  /** The default timeout; `undefined` if the client has one of its own. */
+  readonly idleTimeoutMs: number | undefined;
   nowMs(): number;
   expire(call: OrderedCall): void;
 }
@@ -31,20 +33,31 @@ export class WaitingCalls {
     return this.#calls.size;
   }
 
-  /** The call must have its `limit`. */
   add(call: OrderedCall): void {
     this.#calls.add(call);
     this.#arm(this.deadlineOf(call));
   }
 
   delete(call: OrderedCall): void {
-    this.#calls.delete(call);
+    if (this.#calls.size > 0) this.#calls.delete(call);
   }
 
-  /** The deadline of a call that has its `limit`. */
-  deadlineOf({ limit }: OrderedCall): number {
-    const { deadlineMs, timeoutMs, isIdleTimeout } = limit!;
-    return isIdleTimeout ? Math.max(deadlineMs, this.#restartedMs + timeoutMs) : deadlineMs;
+  /** Starts the call's timeout, unless it runs already. */
+  limitOf(call: OrderedCall): TimeLimit {
+    if (call.limit !== undefined) return call.limit;
+    const startMs = this.#ports.nowMs();
+    const { timeoutMs } = call;
+    call.limit = {
+      startMs,
+      deadlineMs: startMs + timeoutMs,
+      isIdleTimeout: timeoutMs === this.#ports.idleTimeoutMs,
+    };
+    return call.limit;
+  }
+
+  deadlineOf(call: OrderedCall): number {
+    const { deadlineMs, isIdleTimeout } = this.limitOf(call);
+    return isIdleTimeout ? Math.max(deadlineMs, this.#restartedMs + call.timeoutMs) : deadlineMs;
   }
 
   restartIdleTimeouts(nowMs: number): void {
@@ -56,7 +69,10 @@ export class WaitingCalls {
     clearTimeout(this.#timer);
     this.#timerMs = atMs;
     // The call that they wait for keeps the process alive.
-    this.#timer = setTimeout(this.#onTimer, Math.min(atMs - this.#ports.nowMs(), TIMER_MS_MAX)).unref();
+    this.#timer = setTimeout(
+      this.#onTimer,
+      Math.max(0, Math.min(atMs - this.#ports.nowMs(), TIMER_MS_MAX)),
+    ).unref();
   }
 
   readonly #onTimer = (): void => {

@@ -125,6 +125,31 @@ test("invalidateTags holds only the calls that it concerns while it waits for a 
   expect(ms.unconcerned).toBeLessThan(100);
 });
 
+test("invalidateTags of one tag overlaps with the next when sets, reads and loads with that tag lie between", async () => {
+  const { own, msOf } = await startScene();
+  const tags = ["t"];
+  await own((cache) =>
+    cache.setMany(
+      times(50, (n) => [`old${n}`, n] as const),
+      { tags },
+    ),
+  );
+  const round = (cache: Cache, n: number) =>
+    Promise.all([
+      cache.invalidateTags(tags),
+      cache.get(`old${n}`),
+      cache.set(`set${n}`, n, { tags }),
+      cache.getOrSet(`loaded${n}`, () => n, { tags }),
+    ]);
+
+  const burstMs = await own((cache) => msOf(() => Promise.all(times(50, (n) => round(cache, n)))));
+  const stored = await own((cache) => cache.getMany(times(50, (n) => `set${n}`)));
+  const oneMs = await own((cache) => msOf(() => round(cache, 50)));
+
+  expect(stored).toEqual(times(50, (n) => (n === 49 ? n : undefined)));
+  expect(burstMs).toBeLessThan(8 * oneMs);
+});
+
 test("a call that waits for an earlier one fails as not applied at its own deadline", async () => {
   const { own, msOf, cutOwn } = await startScene();
   cutOwn();

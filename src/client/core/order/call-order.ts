@@ -12,6 +12,10 @@
 // `tag`: the call attaches one of the invalidated tags. `entry`: that, or the key's entry has one. Only the
 // nodes know an entry's tags, so such a call starts, looks at the entry, and waits only if it must.
 //
+// Frequent invalidations of a popular tag would take turns with the calls between them. Two rules let them
+// overlap, without changing a result. An invalidation does not wait for a call whose entry an earlier one removes.
+// And an overwrite does not wait for removals if a later one removes its value before anything reads it.
+//
 // Invariants:
 // 1. A ticket waits only for earlier tickets, so no wait is circular.
 // 2. The tickets of a key that have their turn are one write, or reads. They are the key's oldest tickets.
@@ -30,6 +34,8 @@ export interface Subject {
   readonly key: string;
   /** The hashes of the tags that the call attaches, or invalidates. */
   readonly tags: readonly number[];
+  /** False if a later invalidation cannot change what the call does. @default true */
+  readonly holdsInvalidations?: boolean;
 }
 
 /** A call's place in the order. Only {@link CallOrder} changes its fields. */
@@ -40,6 +46,9 @@ export class Ticket<Call> implements Subject {
   readonly call: Call;
   /** Rises with each ticket. 0 before it has entered, and after it has left. */
   number = 0;
+  holdsInvalidations: boolean;
+  /** Whether it overwrites its key with a value that a later removal covers. */
+  isSuperseded = false;
   isWanted = false;
   /** Whether all earlier tickets of its key are wanted. */
   followsWanted = false;
@@ -53,7 +62,8 @@ export class Ticket<Call> implements Subject {
   /** The tickets that wait for this one, other than those of its key. */
   waiters: Ticket<Call>[] | undefined;
 
-  constructor({ access, key, tags }: Subject, call: Call) {
+  constructor({ access, key, tags, holdsInvalidations = true }: Subject, call: Call) {
+    this.holdsInvalidations = holdsInvalidations;
     this.access = access;
     this.key = key;
     this.tags = tags;
@@ -92,9 +102,21 @@ export class CallOrder<Call> {
       if (before !== undefined) before.after = ticket;
     } else if (ticket.access !== "none") {
       this.#rangeCount++;
-      if (ticket.access !== "list") this.#removals.add(ticket);
+      if (ticket.access !== "list") this.#addRemoval(ticket);
     }
     ticket.hasTurn = mayFollow(ticket.before, ticket);
+  }
+
+  #addRemoval(removal: Ticket<Call>): void {
+    for (const { waiters } of this.#removals) {
+      for (const waiter of waiters ?? NONE) {
+        const isUnread = waiter.number !== 0 && waiter.access === "overwrite" && waiter.after === undefined;
+        if (!isUnread || waiter.isSuperseded || !concerns(removal, waiter, NONE)) continue;
+        waiter.isSuperseded = true;
+        this.#ready.push(waiter);
+      }
+    }
+    this.#removals.add(removal);
   }
 
   /** Lets the call start as soon as the order allows. */
@@ -112,11 +134,6 @@ export class CallOrder<Call> {
     if (ticket.isWanted || ticket.number === 0) return;
     ticket.isWanted = true;
     if (ticket.hasTurn) this.#offer(ticket, ticket.older);
-  }
-
-  /** Replaces {@link want} and {@link next} for a ticket that has its turn, unless {@link hasRanges}. */
-  markStarted(ticket: Ticket<Call>): void {
-    ticket.isWanted = true;
   }
 
   /** Returns a ticket whose call may start now; `undefined` if there is none. */
@@ -162,7 +179,7 @@ export class CallOrder<Call> {
 
   /** @param from For a call on many keys: the newest earlier ticket that has not been compared with it. */
   #offer(ticket: Ticket<Call>, from: Ticket<Call> | undefined): void {
-    if (ticket.number === 0) return;
+    if (ticket.number === 0 || ticket.isSuperseded) return;
     const blocker = isOnKey(ticket) ? this.#removalOf(ticket, NONE) : conflictOf(ticket, from);
     if (blocker === undefined) this.#ready.push(ticket);
     else waitFor(blocker, ticket);
@@ -183,6 +200,12 @@ export class CallOrder<Call> {
   maybeDefer(ticket: Ticket<Call>, suspects: readonly Ticket<Call>[], entryTags: EntryTags): boolean {
     const suspect = suspects.find(({ tags }) => overlap(tags, entryTags));
     if (suspect === undefined) return false;
+    if (ticket.tags.length === 0) {
+      const { waiters = NONE } = ticket;
+      ticket.holdsInvalidations = false;
+      ticket.waiters = undefined;
+      for (const waiter of waiters) this.#offer(waiter, ticket);
+    }
     if (suspect.number === 0) this.#offer(ticket, undefined);
     else waitFor(suspect, ticket);
     return true;
@@ -245,6 +268,7 @@ function waitFor<Call>(blocker: Ticket<Call>, ticket: Ticket<Call>): void {
 function conflictOf<Call>(range: Subject, from: Ticket<Call> | undefined): Ticket<Call> | undefined {
   if (range.access === "none") return undefined;
   for (let each = from; each !== undefined; each = each.older) {
+    if (range.access === "invalidate" && !each.holdsInvalidations) continue;
     const isRemoval = each.access === "invalidate" || each.access === "clear";
     if (isOnKey(each) ? concerns(range, each, undefined) : isRemoval && range.access === "list") return each;
   }

@@ -2,7 +2,7 @@
 
 import { type Change, type Content, VALUE_FORMAT, type WriteMode } from "../../../core/messages/values.ts";
 import { needsCurrent } from "../../../core/replica/compute-write-effect.ts";
-import { hasMetadata, tagHashesOf } from "../../../core/shared/entry-metadata.ts";
+import { hasMetadata, isFromLoader, tagHashesOf } from "../../../core/shared/entry-metadata.ts";
 import type { CallRequest, GetOptions } from "../contract/state-machine-types.ts";
 import type { Subject } from "./call-order.ts";
 
@@ -39,13 +39,16 @@ export function subjectOf(step: Step): Subject {
     case "get":
       return { access: "read", key: step.key, tags: NO_TAGS };
     case "write": {
+      // A loaded value has the version from before its load, so it is invalidated in either order.
+      if (step.change.type === "put" && isFromLoader(step.change))
+        return { access: "overwrite", key: step.key, tags: NO_TAGS };
       const access = needsCurrent(step.change) ? "update" : "overwrite";
       return { access, key: step.key, tags: attachedTags(step.change) };
     }
     case "take":
       return { access: "update", key: step.key, tags: NO_TAGS };
     case "claim":
-      return { access: "read", key: step.key, tags: step.tags };
+      return { access: "read", key: step.key, tags: step.tags, holdsInvalidations: false };
     case "invalidate":
       return { access: "invalidate", key: "", tags: step.hashes };
     case "clear":

@@ -17,6 +17,8 @@ import type { OrderedCalls } from "../../order/ordered-calls.ts";
 const WINDOWS_SHARE = 3 / 4;
 /** Bulk calls may have two groups in flight even while no link is up. */
 const GROUP_CALLS = 128;
+/** Each bulk call may have one group in flight, up to this total, because smaller groups cost more per key. */
+const CALLS_MAX = 8_192;
 /** The time allowed per key of the client's bulk calls, without an explicit timeout. */
 const KEY_MS = 100;
 const TOTAL_MS_MAX = 600_000;
@@ -72,7 +74,8 @@ export class BulkRunner {
   /** How many calls each bulk call may have in flight. It has at least one, whose timeout ends it. */
   get share(): number {
     const window = Math.max(2 * GROUP_CALLS, WINDOWS_SHARE * this.driver.core.windows);
-    return Math.ceil(window / this.open.calls);
+    const { calls } = this.open;
+    return Math.ceil(Math.max(window, Math.min(calls * GROUP_CALLS, CALLS_MAX)) / calls);
   }
 }
 
