@@ -7,6 +7,7 @@ import { expect, test, vi } from "vitest";
 import { startNode } from "../../../src/index.ts";
 import { httpGet } from "../../../src/local/node-http.ts";
 import { Application, COUNT, FILL, newAddresses, REPL } from "../../support/application.ts";
+import { AUTHORITY, NODE_CERTIFICATE, NODE_KEY } from "../../support/certificates.ts";
 import { recordingRelay } from "../../support/recording-relay.ts";
 import { ringhold } from "../../support/run-command.ts";
 import { commandOf, PREVIOUS, releasedPackage } from "./released.ts";
@@ -18,7 +19,7 @@ test("ringhold status gives the verdict of a node of the previous release withou
   const [listen = ""] = await newAddresses(1);
   const relay = await recordingRelay(context, listen);
   const env = { RINGHOLD_SECRET: SECRET, RINGHOLD_TIMEOUT: "30s" };
-  const flags = ["--listen", listen, "--advertise", relay.address, "--name", "old", "--replicas", "2"];
+  const flags = ["--listen", listen, "--advertise", relay.address, "--name", "old"];
   new Application(context).start([commandOf(await releasedPackage(PREVIOUS)), "node", ...flags], env);
   await vi.waitFor(async () => expect((await httpGet(listen, "/readyz")).status).toBe(200), PATIENCE);
   const run = (line: string, url: string) => ringhold([...line.split(" "), "--server", url], { env });
@@ -31,16 +32,40 @@ test("ringhold status gives the verdict of a node of the previous release withou
     code: 1,
     stderr: expect.stringContaining("runs 0.10.0"),
   });
-  await using node = await startNode({
-    listen: "127.0.0.1:0",
-    join: relay.address,
-    secret: SECRET,
-    replicas: 2,
-  });
-  expect((await run("status", node.url)).stdout).toContain("old");
+  const options = { listen: "127.0.0.1:0", join: relay.address, secret: SECRET };
+  await using node = await startNode(options);
+  await using _third = await startNode(options);
+  await vi.waitFor(async () => expect((await run("status --check", node.url)).code).toBe(0), PATIENCE);
 
+  // The upgraded node's verdict is not enough, so the older one was asked again.
+  expect(relay.sent().match(/GET \/safez/g)?.length).toBeGreaterThan(1);
   expect(relay.sent()).toContain("GET /status");
   expect(relay.sent()).not.toMatch(/authorization/i);
+});
+
+test("ringhold ring reads the status of a node of the previous release over TLS", async (context) => {
+  const app = new Application(context);
+  const [listen = ""] = await newAddresses(1);
+  const env = { RINGHOLD_SECRET: SECRET, RINGHOLD_TLS_CA: join(app.folder, app.write("ca.pem", AUTHORITY)) };
+  const files = [
+    "--tls-cert",
+    app.write("node.pem", NODE_CERTIFICATE),
+    "--tls-key",
+    app.write("node.key", NODE_KEY),
+  ];
+  app.start(
+    [commandOf(await releasedPackage(PREVIOUS)), "node", "--name", "old", "--listen", listen, ...files],
+    env,
+  );
+
+  await vi.waitFor(
+    async () =>
+      expect(await ringhold(["ring", "--server", listen], { env })).toMatchObject({
+        code: 0,
+        stdout: expect.stringContaining("old"),
+      }),
+    PATIENCE,
+  );
 });
 
 test("A local cache of the previous release keeps its keys in an upgrade, and from another environment", async (context) => {
