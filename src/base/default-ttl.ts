@@ -4,8 +4,5 @@
 /** Names a hidden data property, for proxies that fail on a symbol or would count a method as a call. */
 export const DEFAULT_TTL_MS = "ringhold.defaultTtlMs";
 
-/**
- * Names a method, for proxies that take every property for one. It is all that 0.9.0 knows, whose adapter or
- * cache an application can load beside this copy of the package.
- */
+/** Names a method, for proxies that take every property for one. */
 export const GET_DEFAULT_TTL_MS: unique symbol = Symbol.for("ringhold.defaultTtlMs");

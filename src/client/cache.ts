@@ -203,7 +203,8 @@ export class Cache<V = unknown> {
    * Stores a value: anything that msgpack can encode, plus Map, Set, Date, BigInt, typed arrays and
    * `undefined` inside objects. Bytes are returned as a Buffer (a Uint8Array inside an object stays one),
    * class instances as plain objects, and errors with their own properties but no stack. An instance whose
-   * state is all private is refused. The value is copied immediately. With `set<User>(...)`, the compiler checks its type.
+   * state is all private is refused. The value is copied immediately. With `set<User>(...)`, the compiler
+   * checks its type.
    *
    * @param options Options, or just the ttl.
    * @returns `true` if stored, `false` if the condition did not hold
@@ -419,8 +420,7 @@ export class Cache<V = unknown> {
    *
    * @param run Gets the transaction: `get`, `set`, `delete` and `increment`, on at most 100 keys.
    * @returns what `run` returns
-   * @throws {CacheError} ERR_CONFLICT when every attempt conflicted; ERR_UNSUPPORTED while a node runs an
-   * older version
+   * @throws {CacheError} ERR_CONFLICT when every attempt conflicted
    * @example
    * ```ts
    * await cache.transaction(async (tx) => {
@@ -572,7 +572,7 @@ export class Cache<V = unknown> {
    * comes at least once and in order for its key, or a `gap` event says that changes may have been missed.
    *
    * @throws {CacheError} ERR_INVALID_ARGUMENT and ERR_CLOSED at once. While you iterate: ERR_FORBIDDEN;
-   * ERR_UNSUPPORTED until all nodes are upgraded; ERR_OVERLOADED beyond 4,096 different keys and channels
+   * ERR_OVERLOADED beyond 4,096 different keys and channels
    * @example
    * ```ts
    * const events = cache.watch({ prefix: "user:" });
@@ -599,8 +599,7 @@ export class Cache<V = unknown> {
    * Sends a message to the channel's current subscribers, including Redis clients. Each subscriber receives
    * it at most once. A message may be any value that `set` accepts.
    *
-   * @throws {CacheError} ERR_TOO_LARGE if the message exceeds the cluster's value size limit; ERR_UNSUPPORTED
-   * until all nodes are upgraded
+   * @throws {CacheError} ERR_TOO_LARGE if the message exceeds the cluster's value size limit
    * @example
    * ```ts
    * await cache.publish("news", "hello");

@@ -342,7 +342,7 @@ class NodeServer implements RunningServer {
    * It would also make a node that is copying data start the copy again.
    */
   #mayStartUnready(): boolean {
-    const { id, change, members, slotsWarming, slotsUnavailable = 0 } = this.status();
+    const { id, change, members, slotsWarming, slotsUnavailable } = this.status();
     if (slotsUnavailable > 0) return this.#options.recover !== "never";
     // A joining node is blocked while any ring member is down. Count suspected members too, because a new
     // node at first sees dead members only as suspected.

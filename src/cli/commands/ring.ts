@@ -41,7 +41,7 @@ function currentRing(view: ClusterView): RingReport {
   const { ringId, replicas } = view.asked;
   const inRing = ringMembersOf(view);
   const copies = Math.min(replicas, inRing.length);
-  const { tolerates = "nothing" } = view.asked;
+  const { tolerates } = view.asked;
   const members = inRing.map((member) => {
     const { id, zone, placementZone, weight, slotsOwned, slotsReplicated, share, shareIdeal } = member;
     const own = view.answers.get(id)?.store;

@@ -87,7 +87,7 @@ export interface CacheOptions extends KeepOptions {
   /**
    * Whether this client stores objects in a compact format (msgpack records), in which similar objects share
    * one list of property names. Lists of rows become smaller and faster to read. Clients can read the format
-   * without setting this option, but 0.2.0 and earlier fail with ERR_PROTOCOL: upgrade all readers first.
+   * without setting this option.
    * @default false
    */
   readonly records?: boolean | undefined;

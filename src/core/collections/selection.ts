@@ -1,6 +1,6 @@
 // Partial reads of a collection. A read names the members that it wants (a selection), and the replica that
 // holds the collection returns only those. A replica may also return the whole value: it does so for small
-// collections, during a transaction, and if it runs an older release. The reader then selects by itself.
+// collections, and during a transaction. The reader then selects by itself.
 //
 // A selection is encoded as records (`collection-format.ts`): one with its type and numbers, then its
 // operands. A result is a header of layout 3, its `position` (a double), and a collection of what was found.

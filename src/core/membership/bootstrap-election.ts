@@ -5,8 +5,7 @@
 //
 // 1. all seeds answered, and so did all nodes that dialled this one (see below for silent seeds),
 // 2. none of them knows a cluster,
-// 3. it ranks first: nodes that hold a snapshot come first, then the lowest name (nodes of earlier builds
-//    are not ranked: they wait for a cluster forever),
+// 3. it ranks first: nodes that hold a snapshot come first, then the lowest name,
 // 4. the previous round, which ended before this one began, met exactly the same processes,
 // 5. and no node that ranks before it or knows a cluster dialled it meanwhile. Otherwise it starts again.
 //
@@ -66,7 +65,7 @@ export class BootstrapElection {
 
   /** Handles an incoming dial. Restarts the election if the caller ranks higher or has a cluster. */
   called(by: NodeIdentity): void {
-    if (by.clusterId !== "" || (by.founds && isBefore(by, this.#self))) this.#isVoid = true;
+    if (by.clusterId !== "" || isBefore(by, this.#self)) this.#isVoid = true;
   }
 
   /**
@@ -88,7 +87,7 @@ export class BootstrapElection {
     const isConfirmed = text === this.#met;
     if (!isConfirmed) this.#sinceMs = nowMs;
     this.#met = text;
-    const isFirst = [...others.values()].every((each) => !each.founds || isBefore(this.#self, each));
+    const isFirst = [...others.values()].every((each) => isBefore(this.#self, each));
     if (!isFirst) return "wait";
     if (!isConfirmed) return "look again";
     return nowMs - this.#sinceMs >= this.#settleMs(sights) ? "found" : "wait";

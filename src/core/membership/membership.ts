@@ -390,7 +390,7 @@ export class Membership {
     }
     this.#contacts.looked(sights, !this.hasTable, now.monoMs);
     if (this.#namesake !== undefined && !this.#isToldOfNamesake)
-      this.#contacts.called({ ...this.#namesake, clusterId: "", founds: false }, now.monoMs);
+      this.#contacts.called({ ...this.#namesake, clusterId: "" }, now.monoMs);
     this.#isToldOfNamesake = false;
   }
 

@@ -118,16 +118,16 @@ export interface StoreStats {
   /** Memory in use for keys, values and per-entry overhead. */
   readonly bytes: number;
   readonly bytesMax: number;
-  /** How many of the used bytes belong to removed entries, and can be reused. Added after 0.4.0. */
+  /** How many of the used bytes belong to removed entries, and can be reused. */
   readonly reclaimableBytes?: number;
-  /** How many of the used bytes belong to pinned entries and locks. Nodes up to 0.2.0 do not report this. */
+  /** How many of the used bytes belong to pinned entries and locks. */
   readonly pinnedBytes?: number;
-  /** The eviction policy. Nodes up to 0.3.0 do not report it, and use `all`. */
+  /** The eviction policy. */
   readonly eviction?: "all" | "volatile";
   readonly evictionsTotal: number;
-  /** How many of the evicted entries were collections without a TTL. Nodes up to 0.3.0 do not report this. */
+  /** How many of the evicted entries were collections without a TTL. */
   readonly persistentCollectionEvictionsTotal?: number;
-  /** Bytes of collections in use whose decoded form was dropped for lack of room. Added after 0.4.0. */
+  /** Bytes of collections in use whose decoded form was dropped for lack of room. */
   readonly displacedCollectionBytesTotal?: number;
   readonly expirationsTotal: number;
 }

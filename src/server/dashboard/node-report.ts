@@ -99,7 +99,7 @@ export class OwnReport {
     };
   }
 
-  #noteSafety({ isSafe, slotsUnavailable = 0 }: NodeStatus, atMs: number): void {
+  #noteSafety({ isSafe, slotsUnavailable }: NodeStatus, atMs: number): void {
     const isUnavailable = slotsUnavailable > 0;
     if (isSafe !== this.#safe.isSafe || isUnavailable !== this.#safe.isUnavailable)
       this.#safe = { isSafe, isUnavailable, sinceMs: atMs };

@@ -205,7 +205,7 @@ export class SeedDiscovery {
 /** The members that are alive and have not left, by address; empty while this node has no cluster. */
 export function liveMembers(clusterId: string, { members }: NodeStatus): ReadonlyMap<string, NodeIdentity> {
   const live = members.filter(({ liveness, ringState }) => liveness === "alive" && !isOut(ringState));
-  const rest = { generation: 0, clusterId, founds: true };
+  const rest = { generation: 0, clusterId };
   return new Map(clusterId === "" ? [] : live.map(({ id, address }) => [address, { id, address, ...rest }]));
 }
 

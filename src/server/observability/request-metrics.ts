@@ -32,7 +32,7 @@ const ERRORS_BY_KIND: Readonly<Record<string, readonly RequestOutcome[]>> = {
   count: [...OUTAGE, "ERR_UNREACHABLE"],
   clear: OUTAGE,
   invalidateAll: [...OUTAGE, "ERR_UNSUPPORTED"],
-  post: ["ERR_NO_QUORUM", "ERR_TOO_LARGE", "ERR_UNSUPPORTED"],
+  post: ["ERR_NO_QUORUM", "ERR_TOO_LARGE"],
   claim: ["ERR_NO_QUORUM"],
   command: ["ERR_CONFLICT"],
   snapshot: ["ERR_UNSUPPORTED"],

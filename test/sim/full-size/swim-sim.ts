@@ -360,7 +360,7 @@ export class SwimSim {
         const { id, generation } = who.membership.self;
         return {
           at: address,
-          met: [{ id, address, generation, clusterId: "g", founds: true }],
+          met: [{ id, address, generation, clusterId: "g" }],
           isWhole: true,
         };
       });

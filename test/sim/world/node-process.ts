@@ -642,7 +642,7 @@ export class NodeProcess implements Endpoint {
     const { id, address, clusterId } = this;
     const isWarm = this.#core?.isWarm === true;
     const standing = this.#core?.standing?.(this.loop.now);
-    return { id, generation, address, clusterId, founds: true, isWarm, standing };
+    return { id, generation, address, clusterId, isWarm, standing };
   }
 
   called(by: NodeIdentity): void {

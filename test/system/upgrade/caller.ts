@@ -28,7 +28,7 @@ export interface CallerReport {
   readonly silenceMs: number;
 }
 
-/** Above the default, because earlier releases pause for over a second when CPU time is short. */
+/** Above the default, because a node can pause for over a second when CPU time is short. */
 const CALL_TIMEOUT_MS = 5_000;
 /** A light load, so that the nodes keep up even on a busy machine. */
 const LOAD = { rate: 30, callers: 8, keys: 200, valueBytes: 200 };
@@ -73,7 +73,6 @@ async function answer(question: "report" | "end"): Promise<void> {
 
 async function connectWith(folder: string): Promise<Cache> {
   const entry = pathToFileURL(join(folder, "dist", "src", "index.js")).href;
-  // The released package implements only part of this type. This file calls only that part.
   const library = (await import(entry)) as { readonly connect: typeof connect };
   return library.connect(orders.url, { timeout: CALL_TIMEOUT_MS, connectTimeout: 60_000 });
 }

@@ -20,8 +20,6 @@ const STANDING = 100;
 const TTL_MS = 2_000;
 /** The tolerance for expiry times. The nodes' clock offsets are estimated over busy connections. */
 const TTL_SLACK_MS = 300;
-/** A released client's scan can keep asking a restarted node until that node has copied its data. */
-const OLD_SCAN = { timeout: 60_000 };
 
 const VALUES: Readonly<Record<string, unknown>> = {
   text: "Grüße, 世界 👋",
@@ -72,9 +70,7 @@ export function keepPromises(cache: Cache, name: string, other: string) {
     const own = `${name}/values/${kind}`;
     must(await cache.set(own, VALUES[kind]), `${own} was not set`);
     for (const key of [own, `${other}/values/${kind}`]) {
-      const got = await cache.get(key);
-      // The previous release returns a plain Uint8Array.
-      const held = got instanceof Uint8Array ? Buffer.from(got) : got;
+      const held = await cache.get(key);
       if (held === undefined && unseen.has(key)) continue;
       unseen.delete(key);
       must(isDeepStrictEqual(held, VALUES[kind]), `${key} is ${JSON.stringify(held)?.slice(0, 100)}`);
@@ -121,7 +117,7 @@ export function keepPromises(cache: Cache, name: string, other: string) {
   const walks = async (turn: number): Promise<void> => {
     if (turn === 0) await cache.setMany(standing.map((key) => [key, key] as const));
     const found = new Set<string>();
-    const options = { prefix: `${name}/standing/`, ...(name === "old" ? OLD_SCAN : {}) };
+    const options = { prefix: `${name}/standing/` };
     for await (const key of cache.keys(options)) found.add(key);
     const missing = standing.filter((key) => !found.has(key));
     must(missing.length === 0, `a walk has missed ${missing.length} keys, such as ${missing[0]}`);

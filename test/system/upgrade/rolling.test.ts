@@ -13,11 +13,15 @@ import { Callers } from "./callers.ts";
 import { expectFeaturesToWork } from "./features.ts";
 import { commandOf, PREVIOUS, releasedPackage } from "./released.ts";
 
-test(`a rolling upgrade from ${PREVIOUS.version} fails no call and loses nothing, nor does a rollback`, async () => {
+test.for([
+  ["upgrade from", true],
+  ["rollback to", false],
+] as const)(`a rolling %s ${PREVIOUS.version} fails no call and loses nothing`, async ([, isUpgrade]) => {
   const released = await releasedPackage(PREVIOUS);
+  const [from, to] = isUpgrade ? [released, ROOT] : [ROOT, released];
   const cluster = await LocalCluster.start({
     stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-upgrade-")),
-    ...{ nodes: 4, basePort: 0, redisBasePort: 0, command: commandOf(released) },
+    ...{ nodes: 4, basePort: 0, redisBasePort: 0, command: commandOf(from) },
     nodeArguments: ["--redis-cluster", "--memory", "64mb", "--log-level", "info"],
   });
   onTestFinished(() => cluster.destroy());
@@ -41,19 +45,18 @@ test(`a rolling upgrade from ${PREVIOUS.version} fails no call and loses nothing
     await cluster.untilSafe({ timeoutMs: 180_000 });
     await look(`${name} is of the ${folder === released ? "released" : "present"} build`);
   };
-  const outdated = async () => Object.values((await cluster.status("node-1")).lacking).flat();
+  const outdatedAt = async (name: string) => Object.values((await cluster.status(name)).lacking).flat();
+  const [first, last] = [
+    ["node-1", "node-2"],
+    ["node-3", "node-4"],
+  ];
 
-  await look("all nodes are of the released build");
-  for (const name of ["node-1", "node-2"]) await replace(name, ROOT);
-  expect(await outdated()).toEqual(["node-3", "node-4"]);
   await expectFeaturesToWork(cache);
-  for (const name of ["node-3", "node-4"]) await replace(name, ROOT);
-  expect(await outdated()).toEqual([]);
+  for (const name of first) await replace(name, to);
+  expect(await outdatedAt(isUpgrade ? "node-1" : "node-3")).toEqual(isUpgrade ? last : first);
   await expectFeaturesToWork(cache);
-  await replace("node-3", released);
-  expect(await outdated()).toEqual(["node-3"]);
-  await expectFeaturesToWork(cache);
-  for (const name of ["node-1", "node-2", "node-4"]) await replace(name, released);
+  for (const name of last) await replace(name, to);
+  expect(await outdatedAt("node-1")).toEqual([]);
   await expectFeaturesToWork(cache);
   await look("at the end", "end");
 

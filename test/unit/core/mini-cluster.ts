@@ -227,7 +227,7 @@ export class MiniCluster {
   #introduction(name: string): NodeIdentity {
     const { address, core, generation } = this.nodes.get(name)!;
     const { id } = resolveNodeCoreOptions({ id: name, address, generation });
-    return { id, address, generation, clusterId: core.clusterId, founds: true };
+    return { id, address, generation, clusterId: core.clusterId };
   }
 
   #deliver(from: string, effect: Extract<Effect, { kind: "send" }>): void {

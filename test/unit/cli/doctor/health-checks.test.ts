@@ -101,7 +101,7 @@ describe("diagnose", () => {
     [
       "different recover modes",
       look(5_000, { n1: { recover: "never" }, n2: { recover: "always" } }),
-      /recover modes: n1 never, n2 always$/,
+      /recover modes: n1 never, n2 always, n3 replaced$/,
     ],
     ["two copies", look(5_000, everywhere({ replicas: 2 })), /2 copies, and a write needs both/],
     [

@@ -5,6 +5,7 @@ import type { MemberId, RingId } from "../../../../src/base/ids.ts";
 import type { ClusterView } from "../../../../src/cli/output/fetch-cluster-status.ts";
 import { renderMembers, renderVerdict } from "../../../../src/cli/output/members-table.ts";
 import type { MemberStatus, NodeStatus } from "../../../../src/core/status.ts";
+import { aStatus } from "../../server/fakes.ts";
 
 function member(id: string, patch: Partial<MemberStatus> = {}): MemberStatus {
   return {
@@ -26,34 +27,14 @@ function member(id: string, patch: Partial<MemberStatus> = {}): MemberStatus {
 
 function status(id: string, members: readonly MemberStatus[], patch: Partial<NodeStatus> = {}): NodeStatus {
   return {
+    ...aStatus(),
     id: id as MemberId,
     address: "127.0.0.1:7401",
-    clusterName: "ringhold",
-    genesisId: "g",
     ringId: "0123456789abcdef" as RingId,
     replicas: 3,
     uptimeMs: 4200,
-    isReady: true,
-    isSafe: true,
     verdict: "SAFE: every slot has all its copies",
     members,
-    change: {
-      phase: "none",
-      entering: [],
-      going: [],
-      moving: [],
-      waitingFor: [],
-      slotsDone: 0,
-      slotsTotal: 0,
-      elapsedMs: 0,
-    },
-    copied: { entriesTotal: 0, bytesTotal: 0, largest: { entries: 0, bytes: 0, ms: 0 } },
-    slotsWarming: 0,
-    lacking: {},
-    slotsUnderReplicated: 0,
-    hints: { count: 0, bytes: 0 },
-    pending: 0,
-    clockSkewMs: 0,
     store: {
       entries: 12345,
       tombstones: 0,

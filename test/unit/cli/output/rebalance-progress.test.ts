@@ -28,10 +28,8 @@ function lineOf(
 }
 
 describe("changeLine", () => {
-  test("returns undefined without a ring change, or for nodes that report none", () => {
+  test("returns undefined without a ring change", () => {
     expect(lineOf([{}, {}])).toBeUndefined();
-    const { change: _change, ...older } = aStatus({});
-    expect(changeLine({ answers: new Map([["n0", older as NodeStatus]]) })).toBeUndefined();
   });
 
   test.each([

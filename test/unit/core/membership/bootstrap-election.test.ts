@@ -14,7 +14,6 @@ function introductionOf(id: string, patch: Partial<NodeIdentity> = {}): NodeIden
     generation: 1,
     address: `${id}:1`,
     clusterId: "",
-    founds: true,
     ...patch,
   };
 }
@@ -66,17 +65,6 @@ describe("BootstrapElection", () => {
     expect(formation.looked(sightsOf(B, C), 1)).toBe("wait");
     expect(formation.looked(sightsOf(B, C), 2)).toBe("look again");
     expect(formation.looked(sightsOf(B, C), 3)).toBe("found");
-  });
-
-  test("does not defer to a node of an older release that cannot found a cluster", () => {
-    const formation = formationOf("b");
-    const old = introductionOf("a", { founds: false });
-    formation.called(old);
-
-    formation.looked(sightsOf(old, C), 0);
-
-    formation.called(old);
-    expect(formation.looked(sightsOf(old, C), 1)).toBe("found");
   });
 
   test("founds a single-node cluster when this node is the only seed", () => {

@@ -11,7 +11,7 @@ function contactsOf(...seeds: string[]): DiscoverySchedule {
 }
 
 function introductionOf(name: string, patch: Partial<NodeIdentity> = {}): NodeIdentity {
-  return { id: id(name), generation: 1, address: `${name}:1`, clusterId: "", founds: true, ...patch };
+  return { id: id(name), generation: 1, address: `${name}:1`, clusterId: "", ...patch };
 }
 
 const sightOf = (at: string, ...names: string[]): DiscoveryResult => {

@@ -149,5 +149,5 @@ export class FormationModel {
 }
 
 function introductionOf({ id, generation, address, clusterId }: Process): NodeIdentity {
-  return { id, generation, address, clusterId, founds: true };
+  return { id, generation, address, clusterId };
 }

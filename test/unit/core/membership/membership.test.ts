@@ -65,7 +65,7 @@ class Node {
   /** Reports a finished discovery round that found `member`, a node that is already in a cluster. */
   looked(member: string): readonly Effect[] {
     const address = `${member}:7400`;
-    const met = [{ id: id(member), generation: GENERATION, address, clusterId: "g", founds: true }];
+    const met = [{ id: id(member), generation: GENERATION, address, clusterId: "g" }];
     return this.#call((out) => this.membership.looked([{ at: address, met, isWhole: true }], this.now, out));
   }
 

@@ -13,7 +13,7 @@ function node(id: string, clusterId = ""): DiscoveryResult {
   const address = `${id}:7400`;
   return {
     at: address,
-    met: [{ id: id as MemberId, address, generation: 3, clusterId, founds: true }],
+    met: [{ id: id as MemberId, address, generation: 3, clusterId }],
     isWhole: true,
   };
 }

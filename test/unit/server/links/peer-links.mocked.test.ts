@@ -266,7 +266,7 @@ describe("PeerLinks", () => {
     await dials[0]!.answer(new FakeLink("gossip", { clusterId: "g7" }));
 
     expect(dials).toMatchObject([{ address: "s:1", path: "gossip", ip: "10.0.0.1" }]);
-    expect(await met).toMatchObject({ id: "n2", clusterId: "g7", founds: true });
+    expect(await met).toMatchObject({ id: "n2", clusterId: "g7" });
     expect(inputs).toEqual([up("n2", "gossip")]);
   });
 

@@ -6,7 +6,7 @@ import type { DiscoveryResult, Input, NodeIdentity } from "../../../../src/core/
 import { SeedDiscovery, type SeedDiscoveryPorts } from "../../../../src/server/links/seed-discovery.ts";
 
 function introductionOf(id: string, clusterId = ""): NodeIdentity {
-  return { id: id as MemberId, generation: 1, address: `${id}:1`, clusterId, founds: true };
+  return { id: id as MemberId, generation: 1, address: `${id}:1`, clusterId };
 }
 
 /** The node at each `ip:port`, where `undefined` means this node. Unlisted addresses refuse connections. */
