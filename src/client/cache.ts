@@ -43,7 +43,7 @@ import { type Counter, SingleWrites } from "./calls/single-writes.ts";
 import type { ClientDriver } from "./driver/client-driver.ts";
 import type { KeepPlan } from "./driver/client-settings.ts";
 import { BulkCalls, type EntryList, type ManyEntries } from "./features/bulk/bulk-calls.ts";
-import { BulkRunner } from "./features/bulk/bulk-concurrency.ts";
+import { BulkRunner } from "./features/bulk/bulk-runner.ts";
 import { scanKeys } from "./features/bulk/scatter-gather.ts";
 import { CollectionKey, type CollectionOptions } from "./features/collections/collection-key.ts";
 import { Hash } from "./features/collections/hash.ts";

@@ -1,5 +1,5 @@
-// Random programs of SDK calls on a few keys, none awaited, and a plain map that runs the same calls one after
-// the other. A client that keeps the order of its calls gives the same results.
+// Random programs of SDK calls on a few keys, none awaited, and a plain map that runs the same calls one
+// after the other. A client that keeps the order of its calls gives the same results.
 
 import { isDeepStrictEqual } from "node:util";
 import type { Prng } from "../../src/base/hashing/prng.ts";
@@ -192,7 +192,7 @@ class Program {
           set: cache.setOf(key, options),
           sortedSet: cache.sortedSet(key, options),
         }[kind];
-        const [actual, expected] = call(handle, members, [this.#prng.pick(MEMBERS)!, n]);
+        const [actual, expected] = call(handle as unknown as Handle, members, [this.#prng.pick(MEMBERS)!, n]);
         if (entry.kind !== kind) return [actual, WRONG_TYPE];
         if (members.size === 0) this.#model.delete(key);
         else this.#model.set(key, entry);
@@ -271,8 +271,8 @@ class Program {
 }
 
 type Calls = Readonly<Record<string, (key: string, serial: number) => Made>>;
-// biome-ignore lint/suspicious/noExplicitAny: each kind has its own handle.
-type CollectionCall = (handle: any, members: Map<string, number>, operands: [string, number]) => Made;
+type Handle = Record<string, (...operands: unknown[]) => Promise<unknown>>;
+type CollectionCall = (handle: Handle, members: Map<string, number>, operands: [string, number]) => Made;
 
 const plain = (value: unknown) => (typeof value === "object" ? "collection" : value);
 const put = (members: Map<string, number>, member: string, value: number) =>
@@ -283,11 +283,11 @@ const ranked = (members: Map<string, number>) =>
     .map(([member, score]) => ({ member, score }));
 
 const COMMON_CALLS: Record<string, CollectionCall> = {
-  delete: (handle, members, [member]) => [handle.delete(member), Number(members.delete(member))],
-  size: (handle, members) => [handle.size(), members.size],
+  delete: (handle, members, [member]) => [handle.delete!(member), Number(members.delete(member))],
+  size: (handle, members) => [handle.size!(), members.size],
 };
 const increment: CollectionCall = (handle, members, [member]) => [
-  handle.increment(member, 3),
+  handle.increment!(member, 3),
   members.set(member, (members.get(member) ?? 0) + 3).get(member),
 ];
 
@@ -295,28 +295,28 @@ const COLLECTION_CALLS: Record<Kind, Record<string, CollectionCall>> = {
   hash: {
     ...COMMON_CALLS,
     increment,
-    set: (hash, members, [field, n]) => [hash.set(field, n), put(members, field, n)],
-    get: (hash, members, [field]) => [hash.get(field), members.get(field)],
-    getAll: (hash, members) => [hash.getAll(), Object.fromEntries(members)],
+    set: (hash, members, [field, n]) => [hash.set!(field, n), put(members, field, n)],
+    get: (hash, members, [field]) => [hash.get!(field), members.get(field)],
+    getAll: (hash, members) => [hash.getAll!(), Object.fromEntries(members)],
   },
   set: {
     ...COMMON_CALLS,
-    add: (set, members, [member]) => [set.add(member), put(members, member, 0)],
-    has: (set, members, [member]) => [set.has(member), members.has(member)],
+    add: (set, members, [member]) => [set.add!(member), put(members, member, 0)],
+    has: (set, members, [member]) => [set.has!(member), members.has(member)],
     members: (set, members) => [
-      set.members().then((all: string[]) => all.sort()),
+      set.members!().then((all) => (all as string[]).sort()),
       [...members.keys()].sort(),
     ],
   },
   sortedSet: {
     ...COMMON_CALLS,
     increment,
-    add: (set, members, [member, n]) => [set.add(member, n), put(members, member, n)],
-    score: (set, members, [member]) => [set.score(member), members.get(member)],
-    range: (set, members) => [set.range(0, 1), ranked(members).slice(0, 2)],
+    add: (set, members, [member, n]) => [set.add!(member, n), put(members, member, n)],
+    score: (set, members, [member]) => [set.score!(member), members.get(member)],
+    range: (set, members) => [set.range!(0, 1), ranked(members).slice(0, 2)],
     rank: (set, members, [member]) => {
       const rank = ranked(members).findIndex((each) => each.member === member);
-      return [set.rank(member), rank < 0 ? undefined : rank];
+      return [set.rank!(member), rank < 0 ? undefined : rank];
     },
   },
 };

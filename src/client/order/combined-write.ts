@@ -52,7 +52,9 @@ export function isCombinable(step: Step): boolean {
   return ["set", "delete", "touch", "increment"].includes(change.type);
 }
 
-/** Plans one write for the calls of a key, of which the first is a write; `undefined` if that gains nothing. */
+/**
+ * Plans one write for the calls of a key, of which the first is a write; `undefined` if that gains nothing.
+ */
 export function combine(steps: readonly Step[], ports: CombiningPorts): Combination | undefined {
   if (isPlainSet(steps[0]!)) {
     const draft = new ValueDraft(undefined, ports.wallMs());

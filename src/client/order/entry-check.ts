@@ -1,5 +1,5 @@
-// While an invalidation is open or a removal has failed, only a key's entry shows whether they concern a call.
-// A read learns that from its own reply. A write reads the head of the entry first.
+// While an invalidation is open or a removal has failed, only a key's entry shows whether they concern a
+// call. A read learns that from its own reply. A write reads the head of the entry first.
 
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
@@ -12,7 +12,9 @@ import type { CallResult, Waiter } from "../driver/waiters.ts";
 const ENTRY: NearGetOptions = Object.freeze({ want: "entry", skipsNear: true });
 const IGNORED: Waiter = Object.freeze({ isSubCall: true, settle: () => {} });
 
-/** The read that shows the entry's tags and version. For a call that reads, it also yields the call's result. */
+/**
+ * The read that shows the entry's tags and version. For a call that reads, it also yields the call's result.
+ */
 export function checkOf(step: Step, key: string): Step {
   if (step.kind === "claim" || (step.kind === "get" && step.get.want === "entry")) return step;
   const head: GetStep = { kind: "get", key, get: ENTRY, select: HEAD };

@@ -120,7 +120,9 @@ export class OrderedCalls {
     return tooManyCalls(`More than ${WAITING_MAX} calls wait for earlier calls on their keys`, isWrite);
   }
 
-  /** Gives a part of a bulk call its place in the order. It starts after {@link launch}, or for a later call. */
+  /**
+   * Gives a part of a bulk call its place in the order. It starts after {@link launch}, or for a later call.
+   */
   reserve(step: Step, limit: TimeLimit & { readonly timeoutMs: number }, caller: Waiter): OrderedCall {
     const call = new OrderedCall(step, caller, limit.timeoutMs, this.#onResult);
     call.limit = limit;
@@ -148,7 +150,9 @@ export class OrderedCalls {
     this.#startReady();
   }
 
-  /** Notes that a part of a bulk call has succeeded. A clear, and the calls behind it, may wait for the rest. */
+  /**
+   * Notes that a part of a bulk call has succeeded. A clear, and the calls behind it, may wait for the rest.
+   */
   progressed(nowMs: number): void {
     if (this.#order.hasRanges) this.#waiting.restartIdleTimeouts(nowMs);
   }

@@ -69,7 +69,9 @@ export class RemovalRepeater {
     return this.failed.size > 0 && this.#isStoredBy(entry, this.failed.cutoffMsOf(key, tagTextsOf(entry)));
   }
 
-  /** Deletes the key's entry if {@link covers} holds for it. Also ends a load, which may have begun earlier. */
+  /**
+   * Deletes the key's entry if {@link covers} holds for it. Also ends a load, which may have begun earlier.
+   */
   async repair(key: string, limits: CallLimits): Promise<void> {
     const driver = this.#driver;
     for (let isDone = false; !isDone; ) {

@@ -1,8 +1,9 @@
 // Round-robin scheduling of work that could starve the event loop.
 //
 // In each turn of the loop, waiting steps run in FIFO order until a time budget is spent; the rest run in the
-// next turn. So a hundred heavy connections delay other clients no more than one does. The budget is as long as
-// the rest of the loop's turn took, so that a crowd of light connections leaves the heavy ones half the time.
+// next turn. So a hundred heavy connections delay other clients no more than one does. The budget is as long
+// as the rest of the loop's turn took, so that a crowd of light connections leaves the heavy ones half the
+// time.
 
 import { monotonicMs } from "../time/clock.ts";
 import { setImmediate, setTimeout } from "../time/real-timers.ts";

@@ -5,8 +5,8 @@
 //     ^                                                                    | after 1.5 s               |
 //     +------------------------------ after 1.5 s ---------------------- probing ----------------------+
 //
-// calm      A burst, or any number of callers that each await their result, makes a backlog that does not grow.
-//           Its calls wait for as long as their timeouts allow. Refusing them would only make them call again.
+// calm      A burst, or callers that each await their result, make a backlog that does not grow. Its calls
+//           wait for as long as their timeouts allow. Refusing them would only make them call again.
 // shedding  A long queue serves no more calls than a short one, so calls are shed after 3 % of their time.
 //           Calls with a much longer timeout are exempt until they too have waited half of it.
 // probing   Callers that retry look like an overload, so no call is shed until the backlog grows again.

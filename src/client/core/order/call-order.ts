@@ -13,8 +13,9 @@
 // nodes know an entry's tags, so such a call starts, looks at the entry, and waits only if it must.
 //
 // Frequent invalidations of a popular tag would take turns with the calls between them. Two rules let them
-// overlap, without changing a result. An invalidation does not wait for a call whose entry an earlier one removes.
-// And an overwrite does not wait for removals if a later one removes its value before anything reads it.
+// overlap, without changing a result. An invalidation does not wait for a call whose entry an earlier one
+// removes. And an overwrite does not wait for removals if a later one removes its value before anything reads
+// it.
 //
 // Invariants:
 // 1. A ticket waits only for earlier tickets, so no wait is circular.
@@ -194,8 +195,8 @@ export class CallOrder<Call> {
   }
 
   /**
-   * Whether one of the call's suspects concerns the entry that it has seen. {@link CallOrder.next} then returns
-   * the ticket again, after that invalidation has ended.
+   * Whether one of the call's suspects concerns the entry that it has seen. {@link CallOrder.next} then
+   * returns the ticket again, after that invalidation has ended.
    */
   maybeDefer(ticket: Ticket<Call>, suspects: readonly Ticket<Call>[], entryTags: EntryTags): boolean {
     const suspect = suspects.find(({ tags }) => overlap(tags, entryTags));

@@ -37,8 +37,8 @@ export class ValueDraft implements Draft {
   #isChanged = false;
 
   /**
-   * @param base The entry as it was read, on which the write depends; `undefined` if the first call overwrites
-   * it.
+   * @param base The entry as it was read, on which the write depends; `undefined` if the first call
+   * overwrites it.
    */
   constructor(base: GetReply | undefined, wallMs: number) {
     this.#base = base;

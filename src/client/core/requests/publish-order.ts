@@ -113,8 +113,8 @@ export class PublishOrder {
 }
 
 /**
- * Queued calls take every free place in the window. So a follower may exceed it if it is older than the queued
- * single calls. Bulk calls are always older, and leave a channel one share.
+ * Queued calls take every free place in the window. So a follower may exceed it if it is older than the
+ * queued single calls. Bulk calls are always older, and leave a channel one share.
  */
 function hasTurn(call: Call, { load }: NodeLink, sentCount: number): boolean {
   const bytes = load.weightOf(call.request);

@@ -29,8 +29,8 @@ import { DELETE } from "../../core/order/value-draft.ts";
 import type { ClientDriver } from "../../driver/client-driver.ts";
 import { decodedValue } from "../../driver/waiters.ts";
 import { DONE } from "../../order/ordered-call.ts";
-import type { BulkLimits, BulkRunner } from "./bulk-concurrency.ts";
 import { clearAll, readMany, writeMany } from "./bulk-operations.ts";
+import type { BulkLimits, BulkRunner } from "./bulk-runner.ts";
 import { scanKeys, sweepSlots } from "./scatter-gather.ts";
 
 /** What {@link Cache.setMany} takes: pairs, objects, a Map, or an object of values by key. */
@@ -85,7 +85,9 @@ export class BulkCalls {
     return mayRead ? this.#driver.readOwnReplica(key, get) : undefined;
   }
 
-  /** Waits for this client's earlier writes to keys with the prefix. Later ones do not wait for the listing. */
+  /**
+   * Waits for this client's earlier writes to keys with the prefix. Later ones do not wait for the listing.
+   */
   async #awaitWrites(prefix: string, given: CallOptions): Promise<void> {
     await this.#context.order.call(
       { kind: "list", prefix },

@@ -17,7 +17,9 @@ import type { OrderedCalls } from "../../order/ordered-calls.ts";
 const WINDOWS_SHARE = 3 / 4;
 /** Bulk calls may have two groups in flight even while no link is up. */
 const GROUP_CALLS = 128;
-/** Each bulk call may have one group in flight, up to this total, because smaller groups cost more per key. */
+/**
+ * Each bulk call may have one group in flight, up to this total, because smaller groups cost more per key.
+ */
 const CALLS_MAX = 8_192;
 /** The time allowed per key of the client's bulk calls, without an explicit timeout. */
 const KEY_MS = 100;

@@ -7,8 +7,8 @@ import type { CallRequest } from "../../../../../src/client/core/contract/state-
 import type { WriteStep } from "../../../../../src/client/core/order/step.ts";
 import type { ClientDriver } from "../../../../../src/client/driver/client-driver.ts";
 import type { Waiter } from "../../../../../src/client/driver/waiters.ts";
-import { BulkRunner } from "../../../../../src/client/features/bulk/bulk-concurrency.ts";
 import { readMany, writeMany } from "../../../../../src/client/features/bulk/bulk-operations.ts";
+import { BulkRunner } from "../../../../../src/client/features/bulk/bulk-runner.ts";
 import { OrderedCalls } from "../../../../../src/client/order/ordered-calls.ts";
 
 interface Open {
