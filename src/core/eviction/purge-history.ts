@@ -82,11 +82,14 @@ export class PurgeHistory {
     const held = store.head(slot, key);
     if (!slots.isCopySource(slot) || (held !== undefined && compareVersions(held, question) > 0))
       return "retry";
-    if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
+    // A retired invalidation leaves no tombstone for a value that this node never held.
+    const { retiredVersion } = store.invalidations;
+    if (held !== undefined || version > Math.max(store.floor(slot), retiredVersion)) return "aboveFloor";
     // Ignore holders of the version that get no eviction notices from this node: the log does not track them.
     const others = peers.of(slot);
     // Nor does it list what a clear has dropped, which may be the release of a lock.
-    const isLogged = version > Math.max(this.inheritedFloor(slot), store.clearedVersion(slot));
+    const isLogged =
+      version > Math.max(this.inheritedFloor(slot), store.clearedVersion(slot), retiredVersion);
     const holders = isLogged ? question.holders.filter((id) => others.includes(id)) : [];
     return this.loggedCauseOf(slot, { ...question, holders });
   }

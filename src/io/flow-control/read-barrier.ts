@@ -1,9 +1,8 @@
-// Keeps a client's read from overtaking a write that has already reached this node on another socket.
+// Handles the peers' input before the clients' after a long turn of the event loop.
 //
-// A coordinator waits only `FIRST_REPLICA_MS` for a key's first replica. If that replica's process is paused
-// for longer, the write is acknowledged while it still waits in a peer's socket, and the client's next read
-// may arrive too. The event loop reads sockets in no particular order. So input from clients is handled only
-// after a complete poll of all sockets that began at most {@link LAG_MS_MAX} before the input was read.
+// The event loop reads sockets in no particular order. A node that served its clients first would do so with
+// read leases that have run out, and keep the other nodes' writes waiting. So input from clients is handled
+// only after a complete poll of all sockets that began at most {@link LAG_MS_MAX} before the input was read.
 //
 // Waiting for such a poll takes two turns of the event loop, and is needed at most once per `LAG_MS_MAX`.
 
@@ -11,7 +10,7 @@ import { EventLoopLag } from "../../base/time/event-loop-lag.ts";
 import { FIRST_REPLICA_MS } from "../../core/shared/failover-timing.ts";
 import { setImmediate } from "../time/real-timers.ts";
 
-/** The rest of the coordinator's wait is left for the write to travel. */
+/** A coordinator that waits longer for this node revokes its read lease. */
 const LAG_MS_MAX = 0.8 * FIRST_REPLICA_MS;
 
 /** More input than this does not wait, because its connections apply backpressure only when it is handled. */
@@ -19,7 +18,7 @@ const BYTES_MAX = 8 * 1024 * 1024;
 
 export interface ReadBarrierPorts {
   nowMs(): number;
-  /** Whether other nodes are connected. Without them, no write can be overtaken. */
+  /** Whether other nodes are connected. Without them, no input goes first. */
   hasPeers(): boolean;
 }
 

@@ -1,8 +1,6 @@
 // One connection's share of a node's time. Its requests are served as they arrive, until it has used a turn's
 // budget without a pause. It then waits for its turn among the other heavy connections, while light ones are
 // still served at once (as in FQ-CoDel, RFC 8290).
-//
-// Only input that has passed `read-barrier.ts` gets here, and serving it later keeps that promise.
 
 import { type RoundRobinScheduler, type Step, TURN_MS } from "./round-robin-scheduler.ts";
 

@@ -1,0 +1,56 @@
+import { beforeAll, expect, test } from "vitest";
+import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import type { MemberId } from "../../../../src/base/ids.ts";
+import { loadHashes } from "../../../../src/io/hashes.ts";
+import { entry, version } from "../fixture.ts";
+import { MiniCluster } from "../mini-cluster.ts";
+
+let hashes: Hashes;
+
+beforeAll(async () => {
+  hashes = await loadHashes();
+});
+
+function keyWhere(cluster: MiniCluster, holds: (replicas: readonly string[]) => boolean): string {
+  const { ring } = cluster.nodes.get("n1")!.core.view;
+  const keys = Array.from({ length: 200 }, (_, index) => `row:${index}`);
+  return keys.find((key) => holds(ring!.preferenceList(slotOfKey(key))))!;
+}
+
+test("an invalidation removes the keys with a quorum, and fails with ERR_NO_QUORUM, when two of five nodes are down", () => {
+  const cluster = MiniCluster.settled(hashes, ["n1", "n2", "n3", "n4", "n5"]);
+  const key = keyWhere(cluster, (replicas) => !replicas.includes("n5"));
+  cluster.answer(cluster.set("n1", key, "old"));
+  for (const id of ["n4", "n5"]) cluster.kill(id);
+
+  const id = cluster.request("n1", {
+    kind: "invalidateUpTo",
+    tags: [],
+    prefixes: ["row:"],
+    version: 0,
+    notAfter: 0,
+  });
+
+  expect(cluster.answer(id, 500)).toMatchObject({ code: "ERR_NO_QUORUM", applied: "maybe" });
+  expect(cluster.get("n1", key)).toBeUndefined();
+});
+
+test.each([
+  { third: "never held it either", isThirdUp: true },
+  { third: "is down", isThirdUp: false },
+])(
+  "get misses a value whose rule was retired before its replica saw it, when the third $third",
+  ({ isThirdUp }) => {
+    const cluster = MiniCluster.settled(hashes, ["n1", "n2", "n3"]);
+    const key = keyWhere(cluster, ([first]) => first === "n1");
+    cluster.nodes.get("n1")!.store.merge(slotOfKey(key), entry({ key }), cluster.now.wallMs);
+    const retired = { tags: [], prefixes: [], taggedVersion: 0, retiredVersion: version(1) };
+    for (const id of ["n2", "n3"]) cluster.nodes.get(id)!.store.invalidate(retired);
+    if (!isThirdUp) cluster.kill("n3");
+
+    cluster.input("n2", { kind: "link", member: "n1" as MemberId, path: "peer", isUp: true });
+    cluster.run(3_000);
+
+    expect(cluster.get("n1", key)).toBeUndefined();
+  },
+);
