@@ -263,6 +263,19 @@ describe.each([
     expect(redis.isClosed).toBe(isClosed);
   });
 
+  test("a connection's refused read closes it on a node that is cut off", async () => {
+    const port = refusingPort(false);
+    port.keyspace.get = (_key, _want, waiter) =>
+      port.queue.after(2_000, () => waiter.settle(localFailure("ERR_NO_QUORUM", "")));
+    const redis = port.connect();
+    await pass(port, 5_000);
+
+    expect(await port.finish(redis.ask("get k"))).toMatch(/^-CLUSTERDOWN/);
+    await pass(port, 10);
+
+    expect(redis.isClosed).toBe(true);
+  });
+
   test.each(["during", "after"])(
     "a write that fails %s a stall's check leaves its connection open",
     async (when) => {

@@ -35,8 +35,8 @@ export interface CallOptions {
 
 export interface ReadOptions extends CallOptions {
   /**
-   * The read consistency. `quorum` asks a majority of the replicas, and sees every acknowledged quorum write.
-   * `one` asks a single replica and is faster.
+   * The read consistency. Both modes see every acknowledged quorum write. `quorum` asks a majority of the
+   * replicas, and is linearizable. `one` asks a single replica and is faster.
    * @default the client's, then the cluster's
    */
   readonly read?: ReadMode | undefined;

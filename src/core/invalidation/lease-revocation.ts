@@ -26,8 +26,9 @@ export class LeaseRevocation implements Task {
   readonly #removal: Removal;
   readonly #deadlineMs: number;
   readonly #done: (isRevoked: boolean, now: Now) => void;
-  /** The ring under which the quorums were formed. */
-  readonly #ring: Ring;
+  /** The ring of the quorums. An invalidation names no ring, so others may have stored it under the next. */
+  readonly #rings: readonly Ring[];
+  readonly #members: readonly MemberId[];
   /** The first replicas that lack the removal. */
   readonly #lagging: readonly MemberId[];
   /** When each member's leases to them run out. */
@@ -45,12 +46,15 @@ export class LeaseRevocation implements Task {
     this.#removal = removal;
     this.#deadlineMs = deadlineMs;
     this.#done = done;
-    this.#ring = view.ring!; // there was a quorum
+    const ring = view.ring!; // there was a quorum
+    const { slots } = removal;
+    this.#rings = slots.length > 0 || view.plannedRing === undefined ? [ring] : [ring, view.plannedRing];
+    this.#members = [...new Set(this.#rings.flatMap(({ members }) => members.map(({ id }) => id)))];
     const isConcerned = (id: MemberId): boolean =>
-      removal.slots.length === 0 || removal.slots.some((slot) => this.#ring.ownerOf(slot) === id);
-    this.#lagging = this.#ring.members
-      .map(({ id }) => id)
-      .filter((id) => !removal.hasStored(id) && !view.hasEnded(id) && isConcerned(id));
+      slots.length === 0 || slots.some((slot) => ring.ownerOf(slot) === id);
+    this.#lagging = this.#members.filter(
+      (id) => !removal.hasStored(id) && !view.hasEnded(id) && isConcerned(id),
+    );
   }
 
   start(now: Now): void {
@@ -73,7 +77,7 @@ export class LeaseRevocation implements Task {
     } as const;
     if (this.#removal.hasStored(view.self)) this.#note(view.self, grants.revokeForRemoval(request, now), now);
     if (this.#maybeFinish(now)) return;
-    for (const { id } of this.#lagging.length === 0 ? [] : this.#ring.members) {
+    for (const id of this.#lagging.length === 0 ? [] : this.#members) {
       if (id === view.self || !this.#removal.hasStored(id) || this.#hasRunOut(id, now)) continue;
       // The previous release grants no leases.
       if (!view.speaks(id, PROTOCOL_2)) this.#note(id, 0, now);
@@ -106,9 +110,11 @@ export class LeaseRevocation implements Task {
 
   #isSafe(slot: Slot, now: Now): boolean {
     if (this.#context.grants.isHeldByFormer(slot, now)) return false;
-    const first = this.#ring.ownerOf(slot);
-    if (!this.#lagging.includes(first) || this.#removal.hasStored(first)) return true;
-    return this.#ring.preferenceList(slot).some((member) => this.#hasRunOut(member, now));
+    return this.#rings.every((ring) => {
+      const first = ring.ownerOf(slot);
+      if (!this.#lagging.includes(first) || this.#removal.hasStored(first)) return true;
+      return ring.preferenceList(slot).some((member) => this.#hasRunOut(member, now));
+    });
   }
 
   // The timer asks again, and a new replica copies the removal with its slots.

@@ -270,7 +270,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     // Input that was read ahead after a stall would otherwise still be in the socket, and must not fail.
     const readAheadBytes = Math.max(0, this.#parser.pendingBytes - 2 * INPUT_BYTES_HIGH);
     if (!isUnordered) this.#outageBytes = this.#receivedBytes - readAheadBytes;
-    if (this.#isDismissed || !hasCommand(call, mayWrite) || stalls.isRunning()) return;
+    if (this.#isDismissed || stalls.isRunning()) return;
     this.#isDismissed = reconnects.maybeAdmit({ sinceMs: this.#sinceMs, nowMs: nowMs() });
     if (this.#isDismissed) this.afterRunning(() => this.#endInput());
   }

@@ -1,14 +1,14 @@
-// Decides when a node that is cut off from its peers closes a connection whose write it has refused. Redis
+// Decides when a node that is cut off from its peers closes a connection whose command it has refused. Redis
 // clients stay on a connection that answers, and only a new one can reach another node.
 //
 // The node may instead be the last survivor, to which all clients return. So the closes have a bounded rate.
 
 /**
- * A younger connection stays open, so that its client's reads go on between two attempts. Its age starts anew
+ * A younger connection stays open, so that its client does not dial in a loop. Its age starts anew
  * after a stall, when the node lacks a quorum only until the next heartbeats.
  */
 const CONNECTION_AGE_MS_MIN = 3_000;
-/** Further connections stay open until their next refused write. */
+/** Further connections stay open until their next refused command. */
 const CLOSES_PER_SECOND_MAX = 100;
 
 export class ReconnectPolicy {

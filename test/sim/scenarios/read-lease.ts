@@ -195,43 +195,29 @@ function checkPrice(make: WorldMaker, seed: number): void {
   const [id, ...others] = [...world.nodes.keys()] as [string, ...string[]];
   // The delay is added at both ends of each way between nodes.
   for (const each of world.nodes.keys()) world.network.slowDown(each, tripMs / 4);
+  // The writer cannot reach the node, so other replicas coordinate its keys.
   world.cut(["writer"], [id]);
-  const [writer, reader] = [world.startClient("writer"), world.startClient("reader")];
+  const [writer, sdk] = [world.startClient("writer"), world.startClient("sdk")];
   world.run(2_000);
-  const load = { ...LOAD, keys: 20 * count, timeoutMs: 1_000 + 10 * tripMs };
-  world.startWorkload({ ...load, callers: 2, pauseMs: 100, weights: { set: 1 } }, [writer]);
-  const readers = world.startWorkload(
-    { ...load, firstCaller: 2, callers: count, pauseMs: 50, weights: { get: 1, set: 1e-9 } },
-    [reader],
-  );
-  world.run(2_000);
-  const reads = (path: "local" | "confirmed" | "quorum"): number =>
-    world.statuses.reduce((sum, { paths }) => sum + paths!.reads[path], 0);
-  const slowestMs = (sinceMs: number): number =>
-    Math.max(
-      ...world.history.operations
-        .filter(
-          ({ operation, callMs, type }) => operation.f === "set" && callMs >= sinceMs && type !== "open",
-        )
-        .map(({ callMs, returnMs }) => returnMs - callMs),
-    );
-  const [local, others0, calmMs] = [reads("local"), reads("confirmed") + reads("quorum"), world.nowMs];
-  world.run(3_000);
-  const aloneShare = 1 / (1 + (reads("confirmed") + reads("quorum") - others0) / (reads("local") - local));
-  const usualMs = slowestMs(calmMs);
-  world.trace(
-    "scenario",
-    () => `${count} nodes, ${tripMs} ms: ${aloneShare} alone, writes ${Math.round(usualMs)} ms`,
-  );
-  if (aloneShare < 0.99)
-    throw new Violation("availability", `${aloneShare} of calm reads are answered alone`);
-  readers.stop();
-  // Enough writes of the node's keys follow to meet its lease.
-  world.startWorkload({ ...load, firstCaller: 40, callers: 2 * count, pauseMs: 150, weights: { set: 1 } }, [
-    writer,
-  ]);
+  const load = {
+    ...LOAD,
+    callers: 5 + count,
+    keys: 20 * count,
+    pauseMs: 100,
+    timeoutMs: 1_000 + 10 * tripMs,
+  };
+  world.startWorkload({ ...load, weights: { set: 1 } }, [writer]);
+  world.startWorkload({ ...load, name: "sdk", weights: { get: 3, ownIncrement: 1, set: 1 } }, [sdk]);
+  world.run(1_500);
+  const calm = measure(world, 2_000);
+  const check = (holds: boolean, name: string, figures: Figures): void => {
+    const text = `${count} nodes, ${tripMs} ms apart, ${name}: ${JSON.stringify(figures)}`;
+    world.trace("scenario", () => text);
+    if (!holds || figures.failed > 0) throw new Violation("availability", text);
+  };
+  check(calm.aloneShare >= 0.99, "calm", calm);
 
-  const faults: Record<string, () => Heal> = {
+  const faults: Readonly<Record<string, () => Heal>> = {
     pause: () => world.sleep([id], "suspended"),
     cut: () => world.cut([id], others),
     slow: () => world.network.slowDown(id, 150),
@@ -240,22 +226,44 @@ function checkPrice(make: WorldMaker, seed: number): void {
       return () => world.restart(id);
     },
   };
+  // A write that waits for no lease may still wait briefly for the node, and need a prepare phase.
+  const unleasedMs = calm.writeMs + 100 + 2 * tripMs;
   for (const [name, inject] of Object.entries(faults)) {
-    const sinceMs = world.nowMs;
     const heal = inject();
-    world.run(2_500);
-    const [firstMs, laterMs] = [slowestMs(sinceMs), slowestMs(sinceMs + 1_000)];
-    const failed = world.history.operations.filter(
-      ({ callMs, type }) => callMs >= sinceMs && (type === "fail" || type === "info"),
-    );
-    const text = `${name}: writes take ${Math.round(firstMs)} ms, later ${Math.round(laterMs)} ms; ${failed.length} calls fail`;
-    world.trace("scenario", () => text);
-    const onceMs = name === "crash" ? 100 + 3 * tripMs : DELAY_MS_MAX;
-    if (failed.length > 0 || firstMs > usualMs + onceMs || laterMs > usualMs + 100 + 3 * tripMs)
-      throw new Violation("availability", text);
+    const first = measure(world, 1_000);
+    if (name === "crash") check(first.writeMs <= unleasedMs && first.aloneShare >= 0.4, name, first);
+    else check(first.writeMs <= calm.writeMs + DELAY_MS_MAX, name, first);
+    const later = measure(world, 1_000);
+    check(later.writeMs <= unleasedMs, `after the ${name}`, later);
     heal();
-    world.run(2_500);
+    world.run(2_000);
     world.awaitSettled("the cluster to recover", 60_000);
   }
   finish(world);
+}
+
+interface Figures {
+  readonly failed: number;
+  /** The writer's slowest call. */
+  readonly writeMs: number;
+  readonly aloneShare: number;
+}
+
+/** Runs for `ms`, and then until the calls of that time have ended. */
+function measure(world: World, ms: number): Figures {
+  const reads = (): readonly number[] =>
+    (["local", "confirmed", "quorum"] as const).map((path) =>
+      world.statuses.reduce((sum, { paths }) => sum + paths!.reads[path], 0),
+    );
+  const [before, first] = [reads(), world.history.operations.length];
+  world.run(ms);
+  const [local = 0, confirmed = 0, quorum = 0] = reads().map((count, index) => count - before[index]!);
+  const calls = world.history.operations.slice(first);
+  world.await("the calls to end", () => calls.every(({ type }) => type !== "open"), 5_000);
+  const writes = calls.filter(({ host }) => host === "writer");
+  return {
+    failed: calls.filter(({ type }) => type !== "ok").length,
+    writeMs: Math.round(Math.max(...writes.map(({ callMs, returnMs }) => returnMs - callMs))),
+    aloneShare: Math.round((100 * local) / (local + confirmed + quorum)) / 100,
+  };
 }

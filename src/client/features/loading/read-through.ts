@@ -9,6 +9,7 @@
 
 import { CacheError } from "../../../base/errors.ts";
 import { slotOfKey } from "../../../base/hashing/hash.ts";
+import { sourcesNeeded } from "../../../core/cluster/cluster-view.ts";
 import type { GetReply } from "../../../core/messages/replies.ts";
 import {
   freshUntil,
@@ -77,9 +78,8 @@ export class ReadThrough {
         const { view } = driver.core;
         const replicas = view.preferenceList(slotOfKey(key));
         const alive = replicas.filter((id) => view.member(id)?.liveness === "alive").length;
-        return (driver.options.read ?? view.defaultRead) === "quorum"
-          ? 2 * alive <= replicas.length
-          : alive === 0;
+        if ((driver.options.read ?? view.defaultRead) === "quorum") return 2 * alive <= replicas.length;
+        return alive < (view.defaultWrite === "quorum" ? sourcesNeeded(replicas.length) : 1);
       },
       probe: async (key) => {
         const { read, timeoutMs } = driver.options;

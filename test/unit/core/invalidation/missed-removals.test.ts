@@ -54,3 +54,26 @@ test.each([
     expect(cluster.get("n1", key)).toBeUndefined();
   },
 );
+
+test("an invalidation reaches a new first replica when its coordinator still has the old ring", () => {
+  const cluster = MiniCluster.settled(hashes, ["n1", "n2", "n3", "n4"]);
+  const [late, newcomer] = [cluster.nodes.get("n4")!.core, cluster.start("n5")];
+  while (late.view.plannedRing === undefined) cluster.run(1);
+  const { plannedRing } = late.view;
+  const key = Array.from({ length: 200 }, (_, index) => `row:${index}`).find((each) => {
+    const [first, ...others] = plannedRing.preferenceList(slotOfKey(each));
+    return first === "n5" && !others.includes("n4" as MemberId);
+  })!;
+  const gossip = ["gossip", "sync", "probe", "ack", "probeRequest"];
+  cluster.isLost = (_from, to, kind) =>
+    to === "n4" && gossip.includes(kind) && cluster.nodes.get("n1")!.core.view.ring?.id === plannedRing.id;
+  for (const id of ["n1", "n2", "n3", "n5"])
+    cluster.nodes.get(id)!.store.merge(slotOfKey(key), entry({ key }), cluster.now.wallMs);
+  cluster.runUntil(() => newcomer.view.ring?.id === plannedRing.id);
+  cluster.run(300);
+  expect(late.view.ring?.id).not.toBe(plannedRing.id);
+
+  cluster.answer(cluster.request("n4", { kind: "invalidateAll", tags: [], prefixes: ["row:"], notAfter: 0 }));
+
+  expect(cluster.nodes.get("n5")!.store.peek(slotOfKey(key), key)?.value).toBeUndefined();
+});
