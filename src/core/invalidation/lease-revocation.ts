@@ -1,8 +1,8 @@
 // The last step of a clear or an invalidation that a first replica has not confirmed.
 //
 // Any node may coordinate a removal, but a first replica needs leases only from the other replicas of a slot.
-// So the coordinator asks those that hold the removal to revoke theirs (`leases/granted-leases.ts`), and they pass the
-// removal on. One revoked lease for each slot is enough.
+// So the coordinator asks those that hold the removal to revoke theirs (`leases/granted-leases.ts`), and they
+// pass the removal on. One revoked lease for each slot is enough.
 
 import { allSlots, type MemberId, type Slot } from "../../base/ids.ts";
 import { PROTOCOL_2 } from "../messages/protocol.ts";

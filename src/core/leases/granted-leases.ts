@@ -4,8 +4,8 @@
 // it, and acknowledges the write once it has run out. Later writes find no lease, and do not wait.
 //
 // Invariants:
-// 1. A revoked lease is granted again only when the member has confirmed all that it missed. No rule relies on
-//    the order of messages.
+// 1. A revoked lease is granted again only when the member has confirmed all that it missed. No rule relies
+//    on the order of messages.
 // 2. A member that stays slow gets no lease, so it delays the writes of its keys only once.
 // 3. A new process assumes that its predecessor has just granted a lease to every member.
 // 4. A member whose ring is outdated gets no lease. Under a new ring, writes also wait for a slot's former
@@ -23,7 +23,7 @@ import { READ_LEASE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 
-/** A lease stays revoked for at least this long. Otherwise each lost packet of a bad link would delay writes. */
+/** A lease stays revoked this long at least, or each lost packet of a bad link would delay writes. */
 const REVOKED_MS_MIN = 1_000;
 /** How many unsettled rings are remembered. More changes than this outlast any lease. */
 const FORMER_RINGS_MAX = 4;
@@ -131,8 +131,8 @@ export class GrantedLeases {
   }
 
   /**
-   * Stops renewing the lease of a member that a write has awaited for `waitedMs`. Returns when it runs out. To
-   * acknowledge the write, store its hint or call {@link bypass} in the same step.
+   * Stops renewing the lease of a member that a write has awaited for `waitedMs`. Returns when it runs out.
+   * To acknowledge the write, store its hint or call {@link bypass} in the same step.
    */
   revoke(member: MemberId, waitedMs: number, { monoMs }: Now): number {
     const holder = this.#holderOf(member);
@@ -170,7 +170,7 @@ export class GrantedLeases {
     return this.#formerRings.length > 0;
   }
 
-  /** Whether a former first replica of the slot may still answer alone, under an earlier ring (invariant 4). */
+  /** Whether a former first replica of the slot may still answer alone under its old ring (invariant 4). */
   isHeldByFormer(slot: Slot, { monoMs }: Now): boolean {
     if (!this.hasFormers) return false;
     const { view, isRefusing } = this.#parts;

@@ -9,7 +9,7 @@
 // 2. A member whose process has ended need not grant one. A firewall can refuse connections too, so another
 //    member must confirm the refusal. Unless the lease lasted until the end, the shared slots are compared.
 // 3. The grantors and this node overlap every write quorum. The last survivor does not answer alone.
-// 4. A lease from a restarted member counts once this node knows of the restart, which flags the shared slots.
+// 4. A restarted member's lease counts once this node knows of the restart, which flags the shared slots.
 // 5. A member that a ring change removes from this node's slots still owes it their writes. Its lease is
 //    needed until it grants one under the new ring, or else the slots are compared.
 //
@@ -29,7 +29,7 @@ import type { Now } from "../state-machine.ts";
 const MARGIN_MS = 5;
 /** For this long after a read has needed a member's lease, every heartbeat renews it, even out of turn. */
 const RENEWED_MS = 5_000;
-/** How long a refusal may await its confirmation, or a former replica its grant, before slots are compared. */
+/** How long a refusal may await its confirmation, or a former replica its grant, before anti-entropy runs. */
 const AWAITED_MS_MAX = 2_000;
 
 interface Grantor {
@@ -61,7 +61,7 @@ export class HeldLeases {
     this.#parts = parts;
   }
 
-  /** Whether no write of the slot can have been acknowledged without this node, if it is the first replica. */
+  /** Whether this node, as the slot's first replica, has every acknowledged write. */
   isHeld(slot: Slot, { monoMs }: Now): boolean {
     const { view, isRefusing } = this.#parts;
     const replicas = view.ring?.preferenceList(slot) ?? [];

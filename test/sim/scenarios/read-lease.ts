@@ -1,5 +1,5 @@
 // The read lease: default reads are fresh under every fault, and what that costs. Like a Redis client, each
-// client here reaches only one node. So every node answers reads and coordinates writes, however cut off it is.
+// client here reaches only one node. So every node answers reads and coordinates writes, even if cut off.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { Invalidators } from "../callers/invalidators.ts";

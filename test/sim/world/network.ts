@@ -101,7 +101,7 @@ export class Network {
     };
   }
 
-  /** While the two hosts are cut from each other, their connection attempts are refused and do not time out. */
+  /** Makes connection attempts between two hosts fail with a refusal, as a firewall can. */
   reject(one: string, other: string): Heal {
     return counted(this.#rejected, [`${one}>${other}`, `${other}>${one}`], 1);
   }
