@@ -9,21 +9,6 @@ export function throwWithoutKey(error: unknown): never {
   throw hasKey(error) ? copyWithoutKey(error) : error;
 }
 
-/**
- * Throws the error with a `details.key` that programs can read, but loggers do not list. For keys that the
- * application chooses, which may be credentials: a rate limiter often counts by API key.
- */
-export function throwWithHiddenKey(error: unknown): never {
-  if (!hasKey(error)) throw error;
-  const copy = copyWithoutKey(error);
-  Object.defineProperty(copy.details, "key", {
-    value: error.details.key,
-    configurable: true,
-    writable: true,
-  });
-  throw copy;
-}
-
 function hasKey(error: unknown): error is CacheError {
   return error instanceof CacheError && "key" in error.details;
 }

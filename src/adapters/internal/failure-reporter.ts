@@ -1,7 +1,6 @@
 // Warnings for failures that the application would not see, such as a failed read that becomes a miss.
 
 import type { Cache } from "../../index.ts";
-import { throwWithHiddenKey } from "./error-keys.ts";
 
 /** An outage fails every request, so further failures with the same code are only counted for this long. */
 const QUIET_MS = 60_000;
@@ -32,6 +31,6 @@ export function rethrowingReporter(cache: Cache): (error: unknown) => never {
   REPORTERS.set(cache, report);
   return (error) => {
     report(error);
-    throwWithHiddenKey(error);
+    throw error;
   };
 }

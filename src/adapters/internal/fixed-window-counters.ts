@@ -2,7 +2,6 @@
 // expires. Counters are evicted last, because an eviction would lift a limit.
 
 import type { Cache } from "../../index.ts";
-import { throwWithHiddenKey } from "./error-keys.ts";
 import { rethrowingReporter } from "./failure-reporter.ts";
 import { FloodGuard, type Window } from "./flood-guard.ts";
 import { nameOf } from "./long-key-hashing.ts";
@@ -59,9 +58,7 @@ export class Counters {
 
   /** Returns the current window, if any. Skips the in-process near cache: other processes increment too. */
   async read(key: Key): Promise<Window | undefined> {
-    const entry = await this.#cache
-      .getEntry<number>(this.#nameOf(key), { near: false })
-      .catch(throwWithHiddenKey);
+    const entry = await this.#cache.getEntry<number>(this.#nameOf(key), { near: false });
     if (entry === undefined) return undefined;
     const window = { count: entry.value, endsAt: entry.expiresAt ?? 0 };
     return { ...window, count: window.count + this.#floods.unsentIn(String(key), window) };
@@ -75,22 +72,19 @@ export class Counters {
     if (window === undefined || window.count <= 0) return window;
     const name = this.#nameOf(key);
     const options = { ttl: ttlOf(Math.max(WINDOW_MS_MIN, windowMs)), evictLast: true };
-    const count = await this.#cache.increment(name, -1, options).catch(throwWithHiddenKey);
+    const count = await this.#cache.increment(name, -1, options);
     // Undo a decrement below 0. The window ended, or another refund ran, after the count was read.
-    if (count < 0) await this.#cache.increment(name, 1, options).catch(throwWithHiddenKey);
+    if (count < 0) await this.#cache.increment(name, 1, options);
     return { ...window, count: Math.max(0, count) };
   }
 
   /** Makes the current window end `windowMs` from now. */
   async extend(key: Key, windowMs: number): Promise<void> {
-    await this.#cache.touch(this.#nameOf(key), ttlOf(windowMs)).catch(throwWithHiddenKey);
+    await this.#cache.touch(this.#nameOf(key), ttlOf(windowMs));
   }
 
   delete(key: Key): Promise<boolean> {
-    return this.#cache
-      .delete(this.#nameOf(key))
-      .catch(throwWithHiddenKey)
-      .finally(() => this.#floods.forget(String(key)));
+    return this.#cache.delete(this.#nameOf(key)).finally(() => this.#floods.forget(String(key)));
   }
 
   #nameOf(key: Key): string {

@@ -55,6 +55,18 @@ export class TagRecords {
   /** Marks all entries with these tags as stale. They may still be served for `expire` seconds. */
   async revalidate(tags: readonly string[], expire = 0): Promise<void> {
     const cache = await this.#cache;
+    const invalidate = (): Promise<void> => cache.invalidateTags(tags.filter(isClusterTag));
+    try {
+      await this.#writeRecords(cache, tags, expire);
+    } catch (error) {
+      // Unlike a write, a failed invalidation is repeated by the client until it succeeds.
+      await invalidate().catch(() => undefined);
+      throw error;
+    }
+    if (expire === 0) await invalidate();
+  }
+
+  async #writeRecords(cache: Cache, tags: readonly string[], expire: number): Promise<void> {
     const now = nowMs();
     const names = tags.map((tag) => this.#nameOf(tag));
     // Read each tag's old record to keep its `floor`. Otherwise expired entries could come back as stale.
@@ -64,7 +76,6 @@ export class TagRecords {
       return { key, value: { stale: now, expired: now + expire * 1000, floor } satisfies TagRecord };
     });
     await cache.setMany(entries, { ttl: Number.POSITIVE_INFINITY, evictLast: true });
-    if (expire === 0) await cache.invalidateTags(tags.filter(isClusterTag));
   }
 
   /** A read that is already in flight is never shared, because it may miss a revalidation. */

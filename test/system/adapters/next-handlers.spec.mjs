@@ -38,6 +38,19 @@ describe("componentCacheHandler", () => {
     await stored;
   });
 
+  test.each([undefined, { expire: 60 }])(
+    "removes a tag's entries when its record fails, with %j",
+    async (durations) => {
+      const failing = Object.assign(cache.view("unrecorded:"), { setMany: () => closed.set("a", 1) });
+      const own = componentCacheHandler(failing);
+      await own.set("a", Promise.resolve(entryOf("old", ["prices"])));
+
+      await expect(own.updateTags(["prices"], durations)).rejects.toMatchObject({ code: "ERR_CLOSED" });
+
+      expect(await own.get("a", [])).toBeUndefined();
+    },
+  );
+
   test("gives each reader a stream of its own, whatever the length of the key", async () => {
     const key = JSON.stringify(["argument".repeat(1000)]);
     await handler.set(key, Promise.resolve(entryOf("text")));
