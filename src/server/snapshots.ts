@@ -54,6 +54,10 @@ export class Snapshots {
   readonly #logger: NodeLogger;
   readonly #credentials: Setup["credentials"];
   readonly #journal: Journal;
+  /** The path of the journal that this start has added. */
+  #firstJournal: string | undefined;
+  /** Whether the entries come from another process, and are newer than the folder's. */
+  #isOutdated = false;
   #syncTimer: NodeJS.Timeout | undefined;
   /** How the node that wrote the loaded file stopped. */
   #previousStop: StopKind | undefined;
@@ -96,9 +100,9 @@ export class Snapshots {
    */
   static async open(path: string, restored: RestoredStore, setup: Setup): Promise<Snapshots> {
     const folder = await DataFolder.open(path, { node: setup.options.name, cluster: setup.options.cluster });
+    const snapshots = new Snapshots(folder, restored, setup);
     try {
       const newest = await openNewest(folder, setup);
-      const snapshots = new Snapshots(folder, restored, setup);
       if (newest !== undefined && restored.warm.clusterId === "") {
         await snapshots.#load(newest);
         snapshots.#previousStop = restored.warm.stop;
@@ -108,15 +112,19 @@ export class Snapshots {
       if ((await readStopRecord(folder.path)) === "clean") await writeStopRecord(folder.path, undefined);
       return snapshots;
     } catch (error) {
+      await snapshots.#journal.close();
       await folder.close();
       throw folderError(folder.path, error);
     }
   }
 
   async #resumeJournal(snapshotMs: number): Promise<void> {
-    await this.#journal.begin(await this.#folder.nextStamp());
-    if (this.#restored.warm.wallMs > snapshotMs)
+    const stamp = await this.#folder.nextStamp();
+    await this.#journal.begin(stamp);
+    this.#isOutdated = this.#restored.warm.wallMs > snapshotMs;
+    if (this.#isOutdated)
       this.#journal.giveUp(new Error("The entries have changed while no node used this folder"));
+    else this.#firstJournal = this.#folder.journalFile(stamp);
   }
 
   async #load(snapshot: OpenSnapshot): Promise<void> {
@@ -170,7 +178,7 @@ export class Snapshots {
     if (this.#folder.takeoverError !== undefined) return void this.#journal.close();
     this.#journal.sync();
     // After a failure, the snapshot waits for its turn.
-    const isDue = this.#journal.share > JOURNAL_SHARE_DUE && !this.#hasFailed;
+    const isDue = (this.#isOutdated || this.#journal.share > JOURNAL_SHARE_DUE) && !this.#hasFailed;
     if (isDue && this.#options.snapshotEveryMs > 0) this.#maybeBeginPeriodic();
   }
 
@@ -212,6 +220,11 @@ export class Snapshots {
     await this.#writing;
     await this.#resuming;
     await this.#journal.close();
+    // Starts that fail must not use up the number of journals that a snapshot may have.
+    if (this.#source === undefined && this.#firstJournal !== undefined)
+      await rm(this.#firstJournal).catch((err) =>
+        this.#logger.warn({ err }, "could not delete an unused journal"),
+      );
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
     keeper?.stop();
     // A node that never ran leaves the record of the stop before it.
@@ -293,6 +306,7 @@ export class Snapshots {
       throw failure;
     }
     this.#writtenTotal++;
+    this.#isOutdated = false;
     this.#hasFailed = false;
     if (!this.#journal.isGivenUp) this.#problem = undefined;
     const ms = Math.round(monotonicMs() - beganMs);
@@ -320,8 +334,13 @@ async function openNewest(
   const recorded = await readStopRecord(folder.path);
   const stop = recorded === "clean" && !isNewest ? undefined : recorded;
   if (reader === undefined) return undefined;
-  const journals = stop === "clean" ? [] : await journalsToApply(folder, reader.file);
-  return { reader, stop, journals, isOriginal: reader.head.folderId === folder.id };
+  try {
+    const journals = stop === "clean" ? [] : await journalsToApply(folder, reader.file);
+    return { reader, stop, journals, isOriginal: reader.head.folderId === folder.id };
+  } catch (error) {
+    await reader.close();
+    throw error;
+  }
 }
 
 /** A backup is restored whole, so the journals that were copied with it are deleted, the telling one last. */

@@ -29,13 +29,14 @@ const LINEAGE = { clusterId: HEAD.genesisId, members: HEAD.members };
 const KEYS = ["kept", "set", "deleted", "evicted", "prefix:1", "cleared", "moved"];
 
 /** Opens the folder as a starting node does. */
-async function open(data: string, more = {}) {
-  const options = resolveNodeOptions({ data, name: HEAD.node, memory: "4mb", ...more }, () => "");
+async function open(data: string, { isStarted = true, inheritedMs = 0 } = {}) {
+  const options = resolveNodeOptions({ data, name: HEAD.node, memory: "4mb" }, () => "");
   const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
   const setup = { options, hashes, logger, credentials: { secrets: [], tls: undefined } };
   const restored = new RestoredStore(setup);
+  if (inheritedMs > 0) await restored.reuse(setup, { head: { ...HEAD, wallMs: inheritedMs }, stop: "clean" });
   const snapshots = await Snapshots.open(data, restored, setup as Parameters<typeof Snapshots.open>[2]);
-  snapshots.start({ lineage: LINEAGE, wallMs: () => Date.now(), isServing: () => false });
+  if (isStarted) snapshots.start({ lineage: LINEAGE, wallMs: () => Date.now(), isServing: () => false });
   // Without a lineage, the node ends with no last snapshot and no record of its stop.
   const crash = () => snapshots.finish(undefined);
   onTestFinished(async () => void (await crash()));
@@ -49,9 +50,9 @@ async function open(data: string, more = {}) {
 }
 
 /** A running node whose snapshot, which an operator asked for, has all of {@link KEYS}. */
-async function running(more = {}) {
+async function running() {
   const data = join(await newFolder(), "data");
-  const node = await open(data, more);
+  const node = await open(data);
   for (const key of KEYS) node.set(key, 10);
   await node.snapshots.write();
   return { data, ...node };
@@ -226,6 +227,25 @@ test("open loads whole a snapshot that 0.10.0 has added after a rollback, whatev
   const { live, warm } = await open(node.data);
 
   expect([live(), warm.crash]).toEqual([KEYS, undefined]);
+});
+
+test("finish leaves no further journal when the node never ran", async () => {
+  const node = await running();
+  await node.crash();
+  const before = filesOf(node.data, "journal");
+
+  await (await open(node.data, { isStarted: false })).crash();
+
+  expect(filesOf(node.data, "journal")).toEqual(before);
+});
+
+test("open does not trust a snapshot that is older than the entries that the last node inherited", async () => {
+  const node = await running();
+  await node.crash();
+
+  await (await open(node.data, { isStarted: false, inheritedMs: Date.now() + 1 })).crash();
+
+  expect((await open(node.data)).warm.stop).toBe("outlived");
 });
 
 test("write keeps only the journals of the last two snapshots", async () => {
