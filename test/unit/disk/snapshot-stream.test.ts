@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import type { Store } from "../../../src/core/store/store.ts";
 import { SnapshotReader } from "../../../src/disk/snapshot-reader.ts";
 import { SnapshotStream } from "../../../src/disk/snapshot-stream.ts";
@@ -28,6 +29,23 @@ test.each([7, 45_000])(
     expect([...copy.invalidations.since(0, 100)]).toEqual([...store.invalidations.since(0, 100)]);
   },
 );
+
+test("a snapshot keeps a lock that is older than its slot's clear", async () => {
+  const [store, copy, slot] = [newStore(), newStore(), slotOfKey("lock:a")];
+  const value = withMetadata(Uint8Array.of(1), 2, {
+    staleMs: 0,
+    loadMs: 0,
+    tags: [],
+    isEvictionExempt: true,
+  });
+  const lock = entry("lock:a", 10, { format: 0, value });
+  store.merge(slot, lock, WALL_MS);
+  store.clear(slot, lock.version + 1);
+
+  new SnapshotStream(copy).write(await snapshotOf(store));
+
+  expect([copy.peek(slot, "lock:a"), copy.clearedVersion(slot)]).toEqual([lock, lock.version + 1]);
+});
 
 test("SnapshotStream throws for a truncated or damaged snapshot", async () => {
   const bytes = await snapshotOf(fixtureStore());

@@ -8,7 +8,7 @@ import type { LockState } from "../../../../src/client/features/locks/lock-state
 import { type Cache, connect, type EmbeddedNode } from "../../../../src/index.ts";
 import { waitFor } from "../../../../src/local/wait.ts";
 import { ROOT } from "../../../support/ensure-built.ts";
-import { startThree, stopNodes } from "../../../support/redis-nodes.ts";
+import { dial, startThree, stopNodes } from "../../../support/redis-nodes.ts";
 
 let nodes: readonly EmbeddedNode[];
 let one: Cache;
@@ -43,6 +43,14 @@ describe("cache.lock", () => {
     await lock.release();
     await theirs.clear();
     await (await theirs.lock("cleared")).release();
+  });
+
+  test.each(["flushall", "flushdb"])("stays held through %s", async (command) => {
+    await using _lock = await one.lock(command);
+
+    expect(await (await dial(nodes[2]!)).ask(command)).toBe("+OK\r\n");
+
+    await expect(other.lock(command)).rejects.toMatchObject({ code: "ERR_LOCKED" });
   });
 
   test("is had by one at a time, and its tokens rise", async () => {
