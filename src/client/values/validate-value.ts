@@ -282,7 +282,7 @@ function objectProblem(value: object): string | undefined {
   return isEmpty ? `a ${name}, which would come back empty` : undefined;
 }
 
-/** Whether an instance has no property to store, but getters, methods or hidden properties that show state. */
+/** Whether an instance has no property to store, but getters, methods or hidden properties. */
 function isOpaque(value: object): boolean {
   if (Object.keys(value).length > 0) return false;
   // The last prototype is `Object.prototype`, of this or another `vm` context.

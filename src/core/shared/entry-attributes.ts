@@ -1,6 +1,6 @@
-// An entry's attributes are the part of its metadata that a caller chooses: tags, the stale period, and whether
-// it is pinned or evicted last. A node keeps them through an edit of one key. A caller that computes the new
-// value itself, and stores it under another key, with other attributes or in a transaction, attaches them.
+// An entry's attributes are the part of its metadata that a caller chooses: tags, the stale period, pinning
+// and `evictLast`. A node keeps them through an edit of one key. A caller that computes the new value itself,
+// and stores it under another key, with other attributes or in a transaction, has to attach them.
 
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {

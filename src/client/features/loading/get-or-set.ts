@@ -58,10 +58,13 @@ export class GetOrSet {
       }
       return complete(result);
     };
-    const onError = (error: unknown): void => {
-      traceFailure({ operation: "refresh", key: name }, error);
+    const report = (error: unknown): void => {
       // Ignore errors of the `onError` handler itself: there is no caller to report them to.
       new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
+    };
+    const onError = (error: unknown): void => {
+      traceFailure({ operation: "refresh", key: name }, error);
+      report(error);
     };
     const { waitUntil: extend = this.#context.driver.options.waitUntil } = given;
     // A platform's function can throw, as outside a request. The call and its store still go on.
@@ -79,6 +82,7 @@ export class GetOrSet {
       loadTimeoutMs,
       load: run,
       onError,
+      onNotStored: report,
       onHit,
       waitUntil,
     };

@@ -49,6 +49,8 @@ export interface LoadPlan {
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
+  /** Called when an error keeps the loaded value from being stored. Never throws. */
+  readonly onNotStored?: ((error: unknown) => void) | undefined;
   /** Set if the process may be frozen after the call, unless it waits for this work. Never throws. */
   readonly waitUntil?: ((work: Promise<void>) => void) | undefined;
   /** Called if the call counts as a hit. */
@@ -72,6 +74,8 @@ export interface Encoded {
   readonly copy: Copy;
   /** `undefined` if the value is not to be stored: it is absent, has a TTL of 0, or is too large. */
   readonly storable: Storable | undefined;
+  /** Set if the value is too large to store. */
+  readonly refusal?: unknown;
 }
 
 export interface LoaderPorts {

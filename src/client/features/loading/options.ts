@@ -1,17 +1,20 @@
 // The options of `getOrSet`, and their validation.
 
-import { CacheError } from "../../../base/errors.ts";
 import { shareAcrossCopies } from "../../../base/shared-class.ts";
 import {
   type CallOptions,
   checkDuration,
+  checkOptions,
   invalidArgument,
+  KEEP_NAMES,
   type KeepOptions,
   type Ttl,
 } from "../../calls/arguments.ts";
 import { checkPeriod, millisecondsOf, resolveKeep } from "../../calls/keep-options.ts";
 import type { KeepPlan, WaitUntil } from "../../driver/client-settings.ts";
 import type { LoadedValue } from "./loader-types.ts";
+
+const LOADED_NAMES = [...KEEP_NAMES, "emptyFor"];
 
 /** Options of {@link Cache.getOrSet}. */
 export interface LoadOptions extends KeepOptions, CallOptions {
@@ -30,8 +33,8 @@ export interface LoadOptions extends KeepOptions, CallOptions {
   /** Whether the near cache may answer. @default true */
   readonly near?: boolean | undefined;
   /**
-   * Called when a background refresh fails, which no caller would otherwise see. Its own errors are ignored.
-   * @default counted as `loadErrors`, and published on the diagnostics channel
+   * Called when a background refresh fails, or a result cannot be stored. Its own errors are ignored.
+   * @default counted in `stats()`, and published on the diagnostics channel
    */
   readonly onError?: ((error: unknown, context: { readonly key: string }) => unknown) | undefined;
   /** Replaces the client's {@link CacheOptions.waitUntil} for this call. */
@@ -78,10 +81,7 @@ shareAcrossCopies(Loaded, "Loaded");
  * ```
  */
 export function loaded<T>(value: T, options: KeepOptions & Pick<LoadOptions, "emptyFor">): T {
-  if (typeof options !== "object" || options === null)
-    throw new CacheError("ERR_INVALID_ARGUMENT", "Argument options must be an object", {
-      details: { argument: "options" },
-    });
+  checkOptions(options ?? null, LOADED_NAMES);
   return new Loaded(value, options) as T;
 }
 

@@ -184,25 +184,24 @@ export class ReadThrough {
       const unlimited = { hashes, bytesMax: Number.POSITIVE_INFINITY, useRecords: options.useRecords };
       const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { isNothing, ...origin });
       const copy = isNothing ? NOTHING : () => this.#decode(format, bytes);
-      const isTooLarge = bytes.length > core.view.valueBytesMax;
-      if (isTooLarge && loaded.isStorable)
-        this.#notStored(origin.key, tooLarge(bytes.length, core.view.valueBytesMax));
-      const storable = loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined;
-      return { copy, storable };
+      if (!loaded.isStorable) return { copy, storable: undefined };
+      if (bytes.length <= core.view.valueBytesMax) return { copy, storable: { value: bytes, format, ttlMs } };
+      return this.#notStored(copy, origin.key, tooLarge(bytes.length, core.view.valueBytesMax));
     } catch (error) {
       if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") {
         this.#stats.loadErrorsTotal++;
         throw error;
       }
       // The value is too large to encode, so callers get a `structuredClone` of it and it is not cached.
-      if (loaded.isStorable) this.#notStored(origin.key, error);
-      return { copy: () => structuredClone(loaded.value), storable: undefined };
+      const copy: Copy = () => structuredClone(loaded.value);
+      return loaded.isStorable ? this.#notStored(copy, origin.key, error) : { copy, storable: undefined };
     }
   }
 
-  #notStored(key: string, error: CacheError): void {
+  #notStored(copy: Copy, key: string, error: CacheError): Encoded {
     this.#stats.lostTotal++;
     traceFailure({ operation: "store", key }, error);
+    return { copy, storable: undefined, refusal: error };
   }
 
   /** Whether to skip the read, because a miss is likely. In a burst, reads find the hits far sooner. */

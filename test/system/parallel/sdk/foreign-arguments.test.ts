@@ -1,7 +1,14 @@
 // Tests that an argument which other cache clients take is refused, and never dropped in silence.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Cache, connect, createCache, type EmbeddedNode, startNode } from "../../../../src/index.ts";
+import {
+  type Cache,
+  connect,
+  createCache,
+  type EmbeddedNode,
+  loaded,
+  startNode,
+} from "../../../../src/index.ts";
 
 let node: EmbeddedNode;
 let cache: Cache;
@@ -42,6 +49,7 @@ const CALLS: Record<string, (given: never) => unknown> = {
   "setMany's entries": (given) => cache.setMany(given),
   hash: (given) => cache.hash("new", given).set("a", 1),
   "hash.set": (given) => cache.hash("new").set(given),
+  loaded: (given) => loaded(1, given),
   clear: (given) => cache.clear(given),
   keys: (given) => cache.keys(given).next(),
   watch: (given) => cache.watch(given),

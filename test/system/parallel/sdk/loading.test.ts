@@ -68,10 +68,14 @@ describe("getOrSet", () => {
     error.subscribe(onError);
     onTestFinished(() => void error.unsubscribe(onError));
     const { notKept } = one.stats();
+    const told: unknown[] = [];
 
-    const result = await one.getOrSet("too large", () => "x".repeat(2 ** 24), "1m");
+    const result = await one.getOrSet("too large", () => "x".repeat(2 ** 24), {
+      onError: (...report) => told.push(report),
+    });
 
     expect(result).toHaveLength(2 ** 24);
+    expect(told).toMatchObject([[{ code: "ERR_TOO_LARGE" }, { key: "too large" }]]);
     expect(one.stats().notKept).toBe(notKept + 1);
     expect(failures).toMatchObject([
       { operation: "store", key: "too large", error: { code: "ERR_TOO_LARGE" } },

@@ -76,12 +76,14 @@ test("Reads bypass the near cache when the cluster's read mode is quorum, unless
   expect(near.stats().near.hits).toBe(1);
 });
 
-test("getOrSet publishes the error on the diagnostics channel when a loaded value cannot be stored", async () => {
+test("getOrSet tells onError and the diagnostics channel when a loaded value cannot be stored", async () => {
   const events = tracedErrors();
   const error = expect.objectContaining({ code: "ERR_FULL" });
+  const onError = vi.fn();
 
   for (let index = 0; index < 9; index++)
-    await cache.getOrSet(`pinned${index}`, () => new Uint8Array(1_000_000), { pinned: true });
+    await cache.getOrSet(`pinned${index}`, () => new Uint8Array(1_000_000), { pinned: true, onError });
 
-  await vi.waitFor(() => expect(events).toContainEqual({ operation: "store", key: "pinned8", error }));
+  await vi.waitFor(() => expect(onError).toHaveBeenCalledWith(error, { key: "pinned8" }));
+  expect(events).toContainEqual({ operation: "store", key: "pinned8", error });
 });
