@@ -24,6 +24,7 @@ const ADDED: Additions = {
   leasePong: true,
   revokeLeases: true,
   leasesRevoked: true,
+  listeners: ({ of }) => of === "receivers",
 };
 
 /**

@@ -32,9 +32,10 @@ export interface Listeners {
   readonly id: number;
   /**
    * What to report: the subscriber count of each channel in `names` ("names"), the subscribed channels that
-   * match the pattern `names[0]` ("channels"), or all subscribed patterns ("patterns").
+   * match the pattern `names[0]` ("channels"), all subscribed patterns ("patterns"), or for each channel in
+   * `names` the subscriptions that a message would reach, with patterns ("receivers", since protocol 2).
    */
-  readonly of: "names" | "channels" | "patterns";
+  readonly of: "names" | "channels" | "patterns" | "receivers";
   /** At most 10,000 channel names, or one pattern, depending on `of`. */
   readonly names: readonly Uint8Array[];
 }

@@ -32,6 +32,7 @@ import { HEAD } from "../store/value-head.ts";
 import { scanSlots } from "./key-scan.ts";
 import { QuorumRead, type ReadRequest, type ReadResult } from "./quorum-read.ts";
 import { ReadConfirmations } from "./read-confirmations.ts";
+import { withStamp } from "./read-stamp.ts";
 
 /** How long a background read repair waits for the slowest replica. */
 const REPAIR_WAIT_MS = 1_000;
@@ -40,6 +41,7 @@ const REPAIRS_MAX = 256;
 
 export interface Found {
   readonly entry: Entry | undefined;
+  readonly isUndecided?: boolean;
 }
 
 /** Answers reads from the local copy when that is safe, and by a quorum read otherwise. */
@@ -57,7 +59,7 @@ export class Reads {
   }
 
   get(request: GetRequest, replyTo: ReplyTo, now: Now): void {
-    const { options } = this.#context;
+    const { options, store } = this.#context;
     const { state } = this.#requestContext;
     const slot = slotOfKey(request.key);
     if (isTooLate(request.notAfter, now)) {
@@ -76,6 +78,11 @@ export class Reads {
     }
     const select = request.want === "exists" ? HEAD : request.select;
     const entry = this.#readLocal(slot, request.key, request.read, liveOf, now, select);
+    if (entry === undefined && request.wantsStamp) {
+      const miss = getReplyOf(replyTo.id, request.want, undefined);
+      this.#requestContext.replies.send(replyTo, withStamp(miss, store.peek(slot, request.key, HEAD)));
+      return;
+    }
     if (entry !== NOT_ALONE) {
       this.#found(replyTo, request, entry, now);
       return;
@@ -94,7 +101,7 @@ export class Reads {
           version,
         });
       } else {
-        this.#found(replyTo, request, liveOf(result.entry, at), at);
+        this.#found(replyTo, request, result.entry, at);
       }
     });
   }
@@ -135,10 +142,10 @@ export class Reads {
     return list.filter((member) => view.isUsable(member)).length >= sourcesNeeded(list.length);
   }
 
-  /** Replies with the entry. A transaction's write intent is first resolved to the old or the new value. */
+  /** Replies with the entry, if it is live. A write intent is first resolved to its old or new value. */
   #found(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined, now: Now): void {
     if (entry === undefined || !isPrepared(entry)) {
-      this.#replyWith(replyTo, request, entry);
+      this.#replyWith(replyTo, request, { entry }, now);
       return;
     }
     this.#requestContext.pending++;
@@ -147,7 +154,7 @@ export class Reads {
       if (found === undefined) this.#failRead(replyTo);
       // Perhaps only this node has the invalidation. Reading the settled key puts its removal on a majority.
       else if (found.isInvalidated && request.read === "quorum") this.get(request, replyTo, at);
-      else this.#replyWith(replyTo, request, liveOf(found.entry, at));
+      else this.#replyWith(replyTo, request, found, at);
     });
   }
 
@@ -256,8 +263,12 @@ export class Reads {
     return isTooFarAhead(store.floor(slot), { wallMs, skewMsMax: options.clockSkewMsMax, held: 0 });
   }
 
-  #replyWith(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined): void {
-    this.#requestContext.replies.send(replyTo, getReplyOf(replyTo.id, request.want, entry));
+  #replyWith(replyTo: ReplyTo, request: GetRequest, { entry, isUndecided }: Found, now: Now): void {
+    const reply = getReplyOf(replyTo.id, request.want, liveOf(entry, now));
+    this.#requestContext.replies.send(
+      replyTo,
+      request.wantsStamp ? withStamp(reply, entry, isUndecided) : reply,
+    );
   }
 
   scan(request: ScanRequest, replyTo: ReplyTo, now: Now): void {

@@ -32,4 +32,6 @@ export interface IntentRead {
   readonly entry: Entry;
   /** Whether an invalidation hides the value. The key's replicas have then been told the outcome. */
   readonly isInvalidated?: boolean;
+  /** Whether the transaction may still commit. The entry is then the old one. */
+  readonly isUndecided?: boolean;
 }

@@ -35,6 +35,12 @@ import {
 
 /** A commit that is not prepared by then is aborted, well before replicas give its first keys up as lost. */
 export const PREPARE_MS_MAX = 60_000;
+/**
+ * A commit that takes longer to prepare waits `COMMIT_WAIT_MS` before its decision. A read of several keys
+ * then need not check values with older versions (`redis/atomic/snapshot-read.ts`).
+ */
+export const QUICK_PREPARE_MS = 250;
+export const COMMIT_WAIT_MS = 50;
 /** A commit of several batches retries a prepare through a short outage, as starting over costs more. */
 const PREPARE_ATTEMPTS_MAX = 20;
 /** Each attempt can take seconds to fail, while the prepared keys hold up their writers. */
@@ -203,9 +209,12 @@ export class CommitCoordinator implements Task {
     }
     if (this.#isDeciding || this.#left > 0) return;
     const isRetrying = this.#retries.length > 0;
-    if (!isRetrying && this.#sent === this.#plan.batches.length)
-      this.#decide(!this.#mayBeAborted(), CONFLICT, now);
-    else this.#schedule((at) => this.#prepareBatch(at), now.monoMs + (isRetrying ? RETRY_PAUSE_MS : 1));
+    const commit = (at: Now): void => this.#decide(!this.#mayBeAborted(), CONFLICT, at);
+    if (isRetrying || this.#sent < this.#plan.batches.length)
+      this.#schedule((at) => this.#prepareBatch(at), now.monoMs + (isRetrying ? RETRY_PAUSE_MS : 1));
+    else if (now.wallMs - this.#startedMs > QUICK_PREPARE_MS)
+      this.#schedule(commit, now.monoMs + COMMIT_WAIT_MS);
+    else commit(now);
   }
 
   /** Writes the commit or abort decision. `otherwise` is the result to report if the transaction aborts. */

@@ -227,7 +227,7 @@ export class CommitParticipant implements PreparedValues {
         isInvalidated: [before, { ...entry, ...prepared.after }].some((each) => this.#isInvalidated(each)),
       });
       const untilMs = at.monoMs + this.#parts.requestMsMax;
-      if (verdict === "undecided") then({ entry: before }, at);
+      if (verdict === "undecided") then({ entry: before, isUndecided: true }, at);
       else if (verdict === "mustAbort")
         this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
       else decided(verdict === "unknown" ? undefined : verdict, at);

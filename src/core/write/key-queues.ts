@@ -5,14 +5,14 @@
 // On a key that changes in every batch, a compare-and-set would always fail: the version changes between the
 // client's read and its write. The client can therefore reserve the key: when the reservation reaches the
 // front, the queue pauses until that client's `put` arrives. A reservation only affects the order of writes.
-// The version check keeps the `put` safe.
+// The version check keeps the `put` safe. No write ends a reservation for a read of several keys.
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { invariant } from "../../base/invariants.ts";
 import { drawVersion } from "../cluster/version-lanes.ts";
 import { DECIDED_OPERATIONS_MAX } from "../messages/limits.ts";
-import { CANCEL_RESERVATION_MS } from "../messages/special-values.ts";
+import { CANCEL_RESERVATION_MS, READ_RESERVATION_MS } from "../messages/special-values.ts";
 import { isRevision } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
@@ -44,6 +44,12 @@ interface Queue {
   earlyBallot: EarlyBallot | undefined;
 }
 
+interface Reservation {
+  readonly opClient: number;
+  readonly untilMs: number;
+  readonly isForRead: boolean;
+}
+
 export interface KeyQueuesPorts {
   /** Whether this node normally runs Paxos for the slot, and so may skip the prepare phase. */
   isUsualProposer(slot: Slot): boolean;
@@ -59,7 +65,7 @@ export class KeyQueues {
   /** Keys whose next batch may be ready to start. A key may appear more than once. */
   #due: string[] = [];
   /** The keys that a client has reserved for its next write. Other writes of such a key stay queued. */
-  readonly #reservations = new Map<string, { readonly opClient: number; readonly untilMs: number }>();
+  readonly #reservations = new Map<string, Reservation>();
 
   constructor(context: TaskContext, ports: KeyQueuesPorts) {
     this.#context = context;
@@ -112,7 +118,8 @@ export class KeyQueues {
     this.add(key, (done, at) => {
       const outcome = !isTooLate(change.notAfter, at);
       const untilMs = at.monoMs + Math.min(holdMs, RESERVATION_MS_MAX);
-      if (outcome) this.#reservations.set(key, { opClient, untilMs });
+      if (outcome)
+        this.#reservations.set(key, { opClient, untilMs, isForRead: holdMs === READ_RESERVATION_MS });
       change.answer({ status: "ok", outcome }, at);
       done();
     });
@@ -142,6 +149,7 @@ export class KeyQueues {
   #isReserved(key: string, { waiting }: Queue): boolean {
     const reservation = this.#reservations.get(key);
     if (reservation === undefined) return false;
+    if (reservation.isForRead) return true;
     const index = waiting.findIndex(
       (write) =>
         typeof write === "object" &&

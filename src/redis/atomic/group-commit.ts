@@ -40,7 +40,7 @@ export function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
   // A connection that uses WATCH or client-side caching cannot share a commit with other connections.
   const mayShare = keys.length > 0 && atomic.watched.size === 0 && withoutGuard(atomic.keyspace) === keyspace;
   const groups = mayShare ? (edits.groups as Map<string, Job[]>) : undefined;
-  const name = JSON.stringify(keys);
+  const name = JSON.stringify([keys, atomic.valuesMax, atomic.confirmsReads]);
   return new Promise((resolve, reject) => {
     const job = { atomic, resolve, reject } as Job;
     const waiting = groups?.get(name);
@@ -64,8 +64,12 @@ class GroupCommit {
   #count = 1;
   /** The keys that the latest attempt tried to write. */
   #written: readonly string[] = [];
+  /** The keys that it read or tried to write. */
+  #used: readonly string[] = [];
   /** The keys to reserve before each attempt, once an attempt has conflicted. */
   #contended: readonly string[] = [];
+  /** Each ends reservations of attempts that only read. */
+  readonly #releases: (() => void)[] = [];
 
   constructor(keys: readonly string[], jobs: Job[]) {
     this.#keys = keys;
@@ -82,6 +86,7 @@ class GroupCommit {
       } catch (error) {
         for (const job of this.#jobs.splice(0, this.#count)) job.reject(error);
       }
+      for (const end of this.#releases.splice(0)) end();
       for (const key of this.#keys) edits.leave(key);
     }
     done();
@@ -89,14 +94,18 @@ class GroupCommit {
 
   async #commitBatch(): Promise<Outcome<readonly unknown[]>> {
     const { atomic } = this.#jobs[0]!;
-    const { keyspace } = atomic.context.services;
+    const { keyspace, reservations } = atomic.context.services;
     const group = new GroupDelete(atomic.keyspace);
     // Only a job that runs alone may give up atomicity.
     const groupDelete = (): GroupDelete | undefined => (this.#count === 1 ? group : undefined);
-    for (let round = 0; round < ROUNDS_MAX && round * this.#written.length < ATTEMPTED_KEYS_MAX; round++) {
-      // A reservation does not help against another transaction that is waiting for its decision.
-      if (round > ROUNDS_WITHOUT_PAUSE) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));
+    let attemptMs = 0;
+    for (let round = 0; round < ROUNDS_MAX && round * this.#used.length < ATTEMPTED_KEYS_MAX; round++) {
+      // A reservation does not help against another transaction that is waiting for its decision. That may
+      // take as long as this one.
+      const pauseMs = Math.max(attemptMs, Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));
+      if (round > ROUNDS_WITHOUT_PAUSE) await sleep(Math.random() * pauseMs);
       const reserved = this.#contended.length === 0 ? [] : await reserve(keyspace, this.#contended);
+      const sinceMs = monotonicMs();
       const outcome = await attempt(
         {
           ...atomic,
@@ -106,17 +115,19 @@ class GroupCommit {
         round,
         groupDelete,
       );
+      attemptMs = monotonicMs() - sinceMs;
       // Committing a key ends its reservation, so only the keys that were not committed need a release.
-      const committed = outcome?.kind === "done" ? this.#written : [];
+      const committed = outcome.kind === "done" ? this.#written : [];
       release(
         keyspace,
         reserved.filter((key) => !committed.includes(key)),
       );
       if (group.hasBegun) this.#batchMax = 1;
-      if (group.hasBegun && outcome?.kind === "failed")
+      if (group.hasBegun && outcome.kind === "failed")
         return { kind: "failed", failure: asMaybeApplied(outcome.failure) };
-      if (outcome !== undefined) return outcome;
-      this.#contended = this.#written;
+      if (outcome.kind !== "conflict") return outcome;
+      if (this.#written.length > 0) this.#contended = this.#used;
+      else if (round > 0 && outcome.keys.length > 0) this.#releases.push(reservations.add(outcome.keys));
     }
     return { kind: "busy" };
   }
@@ -145,6 +156,7 @@ class GroupCommit {
     // After a failed read, fail the whole batch now, so that its other jobs do not each repeat that read.
     if (view.failure !== undefined) this.#count = jobs.length;
     this.#written = [...view.writeSet.keys()];
+    this.#used = [...new Set([...this.#written, ...view.observed.keys()])];
     return results;
   }
 

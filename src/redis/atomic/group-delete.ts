@@ -46,15 +46,16 @@ export interface GroupDeletePlan {
   readonly isRepeatable: boolean;
 }
 
-/** Divides the writes of a view; `undefined` if too many of them store a value. */
+/** Divides the writes of a view; `undefined` if more than `valuesMax` of them store a value. */
 export function planGroupDelete(
   view: KeyView,
   writeSet: GroupDeletePlan["rest"],
+  valuesMax: number,
 ): GroupDeletePlan | undefined {
   const entries = [...view.dropped];
   if (writeSet.size <= TRANSACTION_KEYS_MAX) return { entries, rest: writeSet, isRepeatable: true };
   const deletes = [...writeSet].filter(([, { value }]) => value === undefined).map(([key]) => key);
-  if (writeSet.size - deletes.length > TRANSACTION_KEYS_MAX) return undefined;
+  if (writeSet.size - deletes.length > valuesMax) return undefined;
   const rest = new Map(writeSet);
   for (const key of deletes) if (view.blindDeletes.has(key) && rest.delete(key)) entries.push(key);
   return { entries, rest, isRepeatable: entries.length === view.dropped.size };

@@ -10,7 +10,7 @@ import { ask } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 
 /** Maximum keys reserved for one commit. With more, the first reservation could expire before the commit. */
-const RESERVED_KEYS_MAX = 8;
+export const RESERVED_KEYS_MAX = 8;
 
 /**
  * Reserves keys against other writers, in sorted order to avoid deadlock. Stops at the first failure or after

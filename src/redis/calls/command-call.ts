@@ -38,6 +38,8 @@ export class Call implements Waiter {
   valueBytes = 0;
   /** What the call counts in its connection's `ReplyBudget`. */
   heldBytes = 0;
+  /** Whether the reply has newer values than the call's first reads (`pipelining/lookup-sequence.ts`). */
+  hasReadAgain = false;
   readonly #listener: CallListener;
   #reply: Reply | undefined;
   #convert: Convert | undefined;
@@ -171,14 +173,21 @@ export function callAll<T>(
   start: (item: T, waiter: Waiter) => void,
   combine: (answers: readonly Answer[]) => Reply,
 ): undefined {
-  forAll(call, items, start, (answers) => {
-    const failure = failureOf(answers);
-    try {
-      call.done(failure === undefined ? combine(answers) : errorOf(failure, isWrite(call.spec)));
-    } catch (error) {
-      call.done(replyToError(error));
-    }
-  });
+  forAll(call, items, start, (answers) => replyWith(call, answers, combine));
+}
+
+/** Ends the call with `combine` of the answers, or with their first failure. */
+export function replyWith(
+  call: Call,
+  answers: readonly Answer[],
+  combine: (answers: readonly Answer[]) => Reply,
+): void {
+  const failure = failureOf(answers);
+  try {
+    call.done(failure === undefined ? combine(answers) : errorOf(failure, isWrite(call.spec)));
+  } catch (error) {
+    call.done(replyToError(error));
+  }
 }
 
 /** Runs `start` for each item, then calls `done` with the answers. Starts no more items after a failure. */

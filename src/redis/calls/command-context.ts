@@ -3,6 +3,7 @@
 import type { NodeStatus } from "../../core/status.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { Access } from "../../io/links/link.ts";
+import type { ReadReservations } from "../atomic/read-reservations.ts";
 import type { Tracker } from "../caching/tracking.ts";
 import type { ClusterMap } from "../failover/cluster-map.ts";
 import type { Databases } from "../keyspace/databases.ts";
@@ -36,6 +37,7 @@ export function newCounters() {
 export interface Services {
   readonly keyspace: CoreKeyspace;
   readonly edits: EditQueue;
+  readonly reservations: ReadReservations;
   readonly pubSub: PubSub;
   readonly listeners: PubSubQueries;
   readonly notifications: KeyspaceNotifications;
@@ -52,6 +54,8 @@ export interface Services {
   readonly statistics: CommandStatistics;
   /** Whether the server presents itself as a Redis Cluster. */
   readonly isCluster: boolean;
+  /** Whether commands on different keys may take effect in any order, also the keys of one MGET or MSET. */
+  readonly isUnordered: boolean;
   /** Whether connections must authenticate. */
   readonly isSecured: boolean;
   /** Checks a user name and secret in constant time. Returns `undefined` if they are wrong. */

@@ -21,9 +21,11 @@ import {
   select,
 } from "../../core/collections/selection.ts";
 import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../core/messages/values.ts";
+import { EVICTED_LAST_HEADER } from "../../core/shared/entry-metadata.ts";
 import { applyEdit, type CollectionLimits, excessOf } from "../../core/write/collection-edits.ts";
 import { type Call, callAll, forAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
+import { evictedLast } from "../keyspace/evicted-last.ts";
 import { failureOf } from "../keyspace/fan-out.ts";
 import type { Got, Waiter } from "../keyspace/keyspace.ts";
 import type { Attributed } from "../keyspace/stored-content.ts";
@@ -114,7 +116,8 @@ export class CommandKeys {
     const key = this.#call.key(index);
     const value = this.#call.keyspace.drafts?.save(key, collection) ?? collection.encode().value;
     const format = VALUE_FORMAT.msgpack;
-    const { attributes } = this.#entries.get(key)!; // all key arguments were read
+    const entry = this.#entries.get(key)!; // all key arguments were read
+    const attributes = entry.found ? entry.attributes : evictedLast(key);
     this.writes.set(key, {
       type: "put",
       format,
@@ -211,7 +214,7 @@ export function nativeEdit(
 ): NativeEdit {
   const members = "type" in target ? packSelection(kind, target, 0) : packRecords(kind, target);
   return {
-    edit: { type: "edit", operation, members, by, ttlMs: 0, metadata: undefined },
+    edit: { type: "edit", operation, members, by, ttlMs: 0, metadata: EVICTED_LAST_HEADER },
     reply: (result) => result,
   };
 }

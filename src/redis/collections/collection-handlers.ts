@@ -104,7 +104,5 @@ async function runAsTransaction(handler: Handler, call: Call, context: Context):
   });
   if (outcome.kind === "done") return outcome.result;
   if (outcome.kind === "failed") return errorOf(outcome.failure, isWrite(spec));
-  if (outcome.kind === "several")
-    return new ErrorReply("ERR some nodes run a release without multi-key writes: upgrade them");
   return new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
 }

@@ -5,6 +5,7 @@ import { COLLECTION_COMMANDS } from "../collections/collection-command-registry.
 import { COLLECTION_HANDLERS } from "../collections/collection-handlers.ts";
 import { COMMANDS, type CommandSpec } from "../protocol/command-table.ts";
 import { hashOfName, type Request } from "../protocol/request.ts";
+import { ATOMIC_COMMANDS } from "./atomic-commands.ts";
 import { BIT_COMMANDS } from "./bit-commands.ts";
 import { CLUSTER_COMMANDS } from "./cluster-commands.ts";
 import { CONNECTION_COMMANDS } from "./connection-commands.ts";
@@ -15,7 +16,7 @@ import { LISTING_COMMANDS } from "./scan-commands.ts";
 import { SCRIPT_COMMANDS } from "./scripts.ts";
 import { SERVER_COMMANDS } from "./server-commands.ts";
 import { STRING_COMMANDS } from "./strings.ts";
-import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./transactions.ts";
+import { transactionCommands } from "./transactions.ts";
 
 /** A command's specification together with its handler. */
 export interface Command {
@@ -62,7 +63,7 @@ function allCommands(): readonly Command[] {
     ...INTROSPECTION,
     ...transactionCommands(({ name }) => handlers[name]!),
   };
-  for (const name of ATOMIC_COMMANDS) handlers[name] = inTransaction(handlers[name]!);
+  for (const [name, wrap] of Object.entries(ATOMIC_COMMANDS)) handlers[name] = wrap(handlers[name]!);
   const commandFor = (spec: CommandSpec): Command => {
     const subcommands = new Map([...spec.subcommands].map(([word, sub]) => [word, commandFor(sub)]));
     // A container command such as CLIENT needs no handler: without a subcommand it fails the arity check.

@@ -8,8 +8,10 @@ import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { METADATA_BYTES_MIN } from "../../core/shared/entry-metadata.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
+import { readSnapshot } from "../atomic/snapshot-read.ts";
 import { type Call, callAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
+import { evictedLast } from "../keyspace/evicted-last.ts";
 import { asMaybeApplied } from "../keyspace/fan-out.ts";
 import type { Answer, Got, Keyspace, Waiter } from "../keyspace/keyspace.ts";
 import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
@@ -28,11 +30,12 @@ const del: KeyHandler = (call) => {
 };
 
 /** EXISTS. A key that is repeated in the request is counted each time. */
-const exists: KeyHandler = (call) => {
-  const start = (key: string, waiter: Waiter) => call.keyspace.get(key, "exists", waiter);
-  const isFound = (answer: Answer) => answer.kind === "got" && answer.found;
-  return callAll(call, call.keys(1), start, (answers) => answers.filter(isFound).length);
-};
+const exists: KeyHandler = (call, context) =>
+  readSnapshot(call, context, {
+    keys: call.keys(1),
+    reader: (keyspace) => (key, waiter) => keyspace.get(key, "exists", waiter),
+    reply: (answers) => answers.filter((answer) => answer.kind === "got" && answer.found).length,
+  });
 
 type ExpireFlags = Readonly<Record<"nx" | "xx" | "gt" | "lt", boolean>>;
 
@@ -158,7 +161,7 @@ const memoryUsage: KeyHandler = (call) => {
 
 type CopyKind = "copy" | "move" | "rename" | "renamenx";
 
-/** Builds COPY, MOVE or RENAME from separate reads and writes. Atomic only when run in a transaction. */
+/** Builds COPY, MOVE or RENAME from separate reads and writes. They always run in a transaction. */
 function copyTo(kind: CopyKind): KeyHandler {
   return (call, { services }) => {
     const source = call.key(1);
@@ -174,8 +177,9 @@ function copyTo(kind: CopyKind): KeyHandler {
         const { format, expiresAt } = found;
         const value = Uint8Array.prototype.slice.call(found.value);
         const condition = isReplacing ? "none" : "absent";
-        // Only entries that the SDK can see have attributes.
-        const attributes = databaseOf(target) === 0 && !isLongKey(target) ? found.attributes : undefined;
+        // The other attributes are the SDK's, and only for entries that it can see.
+        const own = found.attributes?.isEvictedLast ? evictedLast(target) : undefined;
+        const attributes = databaseOf(target) === 0 && !isLongKey(target) ? found.attributes : own;
         const put = { type: "put", value, format, expiresAt, attributes, condition, ifVersion: 0 } as const;
         keyspace.write(target, { ...put, source: sourceOf(source, found, services) }, { settle: written });
       }

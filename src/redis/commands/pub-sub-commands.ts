@@ -8,6 +8,7 @@ import { checkPattern } from "../protocol/glob.ts";
 import { isNotificationChannel, isNotificationPattern } from "../protocol/notification-channels.ts";
 import { ManyReplies, PushReply, type Reply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
+import { checkEventChannel } from "../pub-sub/key-change-to-notification.ts";
 import { channelBytes, channelText, PATTERNS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../pub-sub/pub-sub.ts";
 import { type Session, subscriptionCount } from "../session/session.ts";
 
@@ -52,6 +53,7 @@ function subscribing(kind: keyof typeof SUBSCRIBING): Handler {
     call.args.slice(1).forEach(checkPattern);
     if (kind === "ssubscribe") checkOneSlot(call, context);
     const names = call.args.slice(1).map(channelText);
+    if (kind === "subscribe") names.forEach(checkEventChannel);
     if (subscriptionCount(session) + names.length > SUBSCRIPTIONS_MAX)
       throw new CommandError(`ERR a connection may have at most ${SUBSCRIPTIONS_MAX} subscriptions`);
     const bytes = names.reduce((sum, { length }) => sum + length, session.patternsBytes);
@@ -94,7 +96,10 @@ function publishing(isSharded: boolean): Handler {
   return (call, { services }) => {
     const channel = call.args[1]!;
     checkPattern(channel);
-    return services.pubSub.publish(channel, call.args[2]!, isSharded);
+    // The question goes first, because a subscriber may leave as soon as it has the message.
+    const elsewhere = services.listeners.receiversElsewhere(channel, isSharded);
+    const here = services.pubSub.publish(channel, call.args[2]!, isSharded);
+    return elsewhere.then((count) => count + here);
   };
 }
 

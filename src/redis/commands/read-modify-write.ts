@@ -10,6 +10,7 @@ import { runAtomically } from "../atomic/group-commit.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Context, KeyHandler } from "../calls/command-context.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import type { Attributed } from "../keyspace/stored-content.ts";
 import { errorOf, replyToError } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { formatOf, stringOf } from "../protocol/values.ts";
@@ -17,8 +18,8 @@ import { formatOf, stringOf } from "../protocol/values.ts";
 /** The entry that a key holds before an edit. `expiresAt` is 0 if the entry never expires. */
 export type StoredEntry = Pick<GetReply, "value" | "format" | "expiresAt">;
 
-/** The entry that an edit writes. An `undefined` value deletes the key. */
-type NewEntry = Pick<Entry, "value" | "format" | "expiresAt">;
+/** The entry that an edit writes. An `undefined` value deletes the key. Attributes stay by default. */
+type NewEntry = Pick<Entry, "value" | "format" | "expiresAt"> & Pick<Attributed, "attributes">;
 
 /** The result of an edit: the reply, and the entry to write before replying, if any. */
 interface Edit {
@@ -88,7 +89,7 @@ function applyTo(view: Keyspace, plan: EditPlan, done: (reply: Reply) => void): 
       const { reply, write } = computeEdit(plan, answer);
       if (write === undefined) return done(reply);
       const { attributes } = answer;
-      const change = { type: "put", ...write, attributes, condition: "none", ifVersion: 0 } as const;
+      const change = { type: "put", attributes, ...write, condition: "none", ifVersion: 0 } as const;
       view.write(plan.key, change, {
         settle: (written) => done(written.kind === "failed" ? errorOf(written, true) : reply),
       });

@@ -8,10 +8,12 @@ import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Context, Handler } from "../calls/command-context.ts";
+import { lockAttributes } from "../keyspace/evicted-last.ts";
 import { ask } from "../keyspace/fan-out.ts";
 import { KeyView } from "../keyspace/transaction-view.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
+import { channelBytes } from "../pub-sub/pub-sub.ts";
 import type { Script } from "../scripts/script-cache.ts";
 import { errorLine } from "../scripts/status-and-error-replies.ts";
 import { parseReceiversKey, type ScriptRun } from "../scripts/worker-messages.ts";
@@ -122,7 +124,8 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
       let count = 0;
       for (const [key, entry] of result.writeSet) {
         if (++count % WRITES_PER_TURN === 0) await nextTurn();
-        const put = { type: "put", ...entry, condition: "none", ifVersion: 0 } as const;
+        const attributes = entry.attributes ?? lockAttributes(key, entry.value);
+        const put = { type: "put", ...entry, attributes, condition: "none", ifVersion: 0 } as const;
         await ask((waiter) => view.write(key, put, waiter));
       }
       for (const key of result.dropped) view.dropped.add(key);
@@ -132,10 +135,12 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
         view.whenDone(() => services.pubSub.publish(channel, payload, isSharded));
       return new RawReply(result.reply);
     }
-    for (const key of result.channels) {
+    const countReceivers = async (key: string): Promise<void> => {
       const { channel, isSharded } = parseReceiversKey(key);
-      receivers.set(key, services.pubSub.receiversOf(channel, isSharded));
-    }
+      const others = await services.listeners.receiversElsewhere(channelBytes(channel), isSharded);
+      receivers.set(key, others + services.pubSub.receiversOf(channel, isSharded));
+    };
+    await Promise.all(result.channels.map(countReceivers));
     const problem = await inputs.fetch(view, result);
     if (problem !== undefined) return problem;
   }

@@ -3,10 +3,13 @@
 
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
+import { readSnapshot } from "../atomic/snapshot-read.ts";
 import { type Call, callAll, forAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
+import { lockAttributes } from "../keyspace/evicted-last.ts";
 import { failureOf } from "../keyspace/fan-out.ts";
-import type { Answer, Waiter } from "../keyspace/keyspace.ts";
+import type { Answer, Keyspace, Waiter } from "../keyspace/keyspace.ts";
+import type { Attributed } from "../keyspace/stored-content.ts";
 import {
   CommandError,
   errorOf,
@@ -18,12 +21,17 @@ import {
 } from "../protocol/errors.ts";
 import { deadlineOf, type ExpiryUnit, expiryUnit } from "../protocol/expiry.ts";
 import { addDecimals, formatDecimal, isInt64, parseDecimal, parseInt64 } from "../protocol/numbers.ts";
-import { bytesOf, ErrorReply, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
+import { bytesOf, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { formatOf, NO_BYTES, stringOf } from "../protocol/values.ts";
 import { edit, editAnyType, keepingTtl, type StoredEntry } from "./read-modify-write.ts";
 
-function setOf(value: Uint8Array, ttlMs = 0, condition: "none" | "absent" | "present" = "none"): Change {
-  return { type: "set", value, format: formatOf(value), ttlMs, condition, ifVersion: 0 };
+function setOf(value: Uint8Array, condition: "none" | "present" = "none"): Change {
+  return { type: "set", value, format: formatOf(value), ttlMs: 0, condition, ifVersion: 0 };
+}
+
+/** Makes the write conditional on the key's absence, as when a lock is taken. */
+function ifAbsent(key: string, write: Extract<Change, { type: "put" }>): Change & Attributed {
+  return { ...write, condition: "absent", attributes: lockAttributes(key, write.value) };
 }
 
 const ok = (): Reply => OK;
@@ -71,17 +79,23 @@ const set: KeyHandler = (call, context) => {
   if (options.wantsOld || options.keepsTtl) {
     const editSet = options.wantsOld ? edit : editAnyType;
     return editSet(call, context, key, (stored) =>
-      decideSet(stored, { value, expiresAt, nowMs, ...options }),
+      decideSet(stored, { key, value, expiresAt, nowMs, ...options }),
     );
   }
   const { condition } = options;
-  if (expiresAt === 0) return call.write(key, setOf(value, 0, condition), reply);
+  if (condition === "absent") return call.write(key, ifAbsent(key, put(value, expiresAt, nowMs)), reply);
+  if (expiresAt === 0) return call.write(key, setOf(value, condition), reply);
   return call.write(key, { ...put(value, expiresAt, nowMs), condition }, reply);
 };
 
 function decideSet(
   stored: StoredEntry | undefined,
-  plan: SetOptions & { readonly value: Uint8Array; readonly expiresAt: number; readonly nowMs: number },
+  plan: SetOptions & {
+    readonly key: string;
+    readonly value: Uint8Array;
+    readonly expiresAt: number;
+    readonly nowMs: number;
+  },
 ) {
   const old = plan.wantsOld ? (stored?.value ?? null) : undefined;
   const isRefused =
@@ -89,7 +103,12 @@ function decideSet(
     (plan.condition === "present" && stored === undefined);
   if (isRefused) return { reply: old === undefined ? null : old };
   const expiresAt = plan.keepsTtl ? (stored?.expiresAt ?? 0) : plan.expiresAt;
-  return { reply: old === undefined ? OK : old, write: put(plan.value, expiresAt, plan.nowMs) };
+  const write = put(plan.value, expiresAt, plan.nowMs);
+  const lock = { attributes: lockAttributes(plan.key, plan.value) };
+  return {
+    reply: old === undefined ? OK : old,
+    write: plan.condition === "absent" ? { ...write, ...lock } : write,
+  };
 }
 
 /** Builds the write that stores a value until `expiresAt`, or a delete if that time has already passed. */
@@ -106,7 +125,9 @@ function put(value: Uint8Array, expiresAt: number, nowMs: number): Extract<Chang
 }
 
 const setnx: KeyHandler = (call) =>
-  call.write(call.key(1), setOf(call.args[2]!, 0, "absent"), (outcome) => (outcome === false ? 0 : 1));
+  call.write(call.key(1), ifAbsent(call.key(1), put(call.args[2]!, 0, 0)), (outcome) =>
+    outcome === false ? 0 : 1,
+  );
 
 function setWithTtl(unit: ExpiryUnit, name: string): KeyHandler {
   return (call, { services }) => {
@@ -156,23 +177,25 @@ function getexDeadline(call: Call, nowMs: number): number | undefined {
   throw new CommandError(SYNTAX_ERROR);
 }
 
-const mget: KeyHandler = (call) => {
-  const keys = call.keys(1);
+const mget: KeyHandler = (call, context) =>
+  readSnapshot(call, context, { keys: call.keys(1), reader: valueReader, reply: stringsOf });
+
+function valueReader(keyspace: Keyspace): (key: string, waiter: Waiter) => void {
   let bytes = 0;
-  const settle = (answer: Answer, waiter: Waiter): void => {
-    if (answer.kind === "got") bytes += bytesOf(answer.value);
-    waiter.settle(bytes > REPLY_BYTES_MAX ? REPLY_TOO_LARGE : answer);
-  };
-  return callAll(
-    call,
-    keys,
-    (key, waiter) => call.keyspace.get(key, "value", { settle: (answer) => settle(answer, waiter) }),
-    (answers) =>
-      answers.map((answer) =>
-        answer.kind === "got" && answer.found && answer.format !== VALUE_FORMAT.msgpack ? answer.value : null,
-      ),
+  return (key, waiter) =>
+    keyspace.get(key, "value", {
+      settle(answer) {
+        if (answer.kind === "got") bytes += bytesOf(answer.value);
+        waiter.settle(bytes > REPLY_BYTES_MAX ? REPLY_TOO_LARGE : answer);
+      },
+    });
+}
+
+function stringsOf(answers: readonly Answer[]): Reply {
+  return answers.map((answer) =>
+    answer.kind === "got" && answer.found && answer.format !== VALUE_FORMAT.msgpack ? answer.value : null,
   );
-};
+}
 
 /** The failure that MGET reports when its reply exceeds the size limit. It stops further reads. */
 const REPLY_TOO_LARGE = localFailure("ERR_INVALID_ARGUMENT", `the reply is over ${REPLY_BYTES_MAX} bytes`);
@@ -189,31 +212,20 @@ function pairs(call: Call): [string, Buffer][] {
 const mset: KeyHandler = (call) =>
   callAll(call, pairs(call), ([key, value], waiter) => call.keyspace.write(key, setOf(value), waiter), ok);
 
-/** MSETNX: sets the keys if none of them exists. Atomic only when it runs in a transaction. */
+/** MSETNX: sets the keys if none of them exists. It always runs in a transaction. */
 const msetnx: KeyHandler = (call) => {
   const entries = pairs(call);
+  const setAbsent = ([key, value]: [string, Buffer], waiter: Waiter): void =>
+    call.keyspace.write(key, ifAbsent(key, put(value, 0, 0)), waiter);
   const setIfAllAbsent = (answers: readonly Answer[]): void => {
     const problem = failureOf(answers);
     if (problem !== undefined) call.done(errorOf(problem, true));
     else if (answers.some((answer) => answer.kind === "got" && answer.found)) call.done(0);
-    else forAll(call, entries, setAbsent, end);
-  };
-  const setAbsent = ([key, value]: [string, Buffer], waiter: Waiter): void => {
-    call.keyspace.write(key, setOf(value, 0, "absent"), waiter);
-  };
-  const end = (answers: readonly Answer[]): void => {
-    const failure = failureOf(answers);
-    const isWhole = answers.every((answer) => answer.kind === "written" && answer.outcome === true);
-    if (failure !== undefined) call.done(errorOf(failure, true));
-    else call.done(isWhole ? 1 : PARTLY_SET);
+    else callAll(call, entries, setAbsent, () => 1);
   };
   forAll(call, entries, ([key], waiter) => call.keyspace.get(key, "exists", waiter), setIfAllAbsent);
   return undefined;
 };
-
-const PARTLY_SET = new ErrorReply(
-  "ERR another client set one of the keys during MSETNX; the other keys may have been set",
-);
 
 /** Builds the INCR and DECR handlers. Numbers beyond 2^53 fall back to a slower read-modify-write. */
 function add(by: (call: Call) => bigint): KeyHandler {

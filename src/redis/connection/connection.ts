@@ -5,14 +5,15 @@
 // 2. Requests take effect in the order that the mode promises (`order/command-claims.ts`). Nothing is parsed
 //    while a request runs alone, because it may change how the next one is understood.
 // 3. Backpressure on input: at most `RUNNING_MAX` requests run, fewer if replies are large. The next request
-//    is parsed only when there is room, and the socket is paused while unparsed input waits. A connection's
-//    memory is therefore bounded, whatever the client sends.
+//    is parsed only when there is room, and the socket is paused while too much input waits
+//    (`input-budget.ts`). A connection's memory is therefore bounded, whatever the client sends.
 // 4. Backpressure on output: no request starts while the client is not reading its replies
 //    (`pipelining/reply-budget.ts`). `push-backlog.ts` bounds the push messages that pile up.
 // 5. When a request fails in an outage, the writes already received behind it fail without running.
 //    Otherwise each would wait for its own deadline in turn, and could overtake the failed one.
 // 6. After a stall of the node, nothing starts until the socket has been read, and then no write if the
 //    client has closed it (`failover/stall-check.ts`).
+// 7. Otherwise the requests that were read before the client closed still run, until one meets an outage.
 
 import type { Socket } from "node:net";
 import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
@@ -34,6 +35,7 @@ import { ReadWindow } from "../keyspace/concurrency-window.ts";
 import { ALONE } from "../order/command-claims.ts";
 import { CommandOrder } from "../order/command-order.ts";
 import { HoldUpMeter } from "../order/hold-up-meter.ts";
+import { LookupSequence } from "../pipelining/lookup-sequence.ts";
 import { type BatchPolicy, OrderedWrites } from "../pipelining/ordered-writes.ts";
 import { ReplyBudget } from "../pipelining/reply-budget.ts";
 import { SharedLookups } from "../pipelining/shared-lookups.ts";
@@ -46,6 +48,7 @@ import type { Request } from "../protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "../protocol/request-parser.ts";
 import { newSession, type Queued, type Session, type SessionOutput } from "../session/session.ts";
 import { endSocket } from "./graceful-close.ts";
+import { INPUT_BYTES_HIGH, type InputBudget } from "./input-budget.ts";
 import type { PushBacklog } from "./push-backlog.ts";
 import { type IntakePorts, RequestIntake, type Step } from "./request-intake.ts";
 
@@ -59,8 +62,6 @@ const WAITING_HIGH = 32;
 const OUTPUT_BYTES_HIGH = 1024 * 1024;
 /** A push message of this size is shared among its receivers. Smaller ones are sent in such chunks. */
 const PUSH_CHUNK_BYTES = 16 * 1024;
-/** Backpressure: with more unparsed input bytes than this, the connection stops reading from its socket. */
-const INPUT_BYTES_HIGH = 64 * 1024;
 /** Grace period for a closing connection. The socket is then destroyed, even if the client still sends. */
 const ENDING_MS_MAX = 2_000;
 /** How long a client may take to read a large reply that holds up other clients. */
@@ -74,6 +75,7 @@ const UNAUTHENTICATED_LIMITS: RequestLimits = {
 
 export interface ConnectionPorts extends IntakePorts {
   readonly backlog: PushBacklog;
+  readonly input: InputBudget;
   readonly barrier: Pick<ReadBarrier, "pass">;
   readonly turns: RoundRobinScheduler;
   /** Reports commands that have been read, and how long they waited for the connection's turn. */
@@ -116,6 +118,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
   /** When the connection opened, or the node last woke from a stall. */
   #sinceMs: number;
   readonly #lookups: SharedLookups;
+  readonly #sequence: LookupSequence;
   readonly #holdUps: HoldUpMeter;
   readonly #share: TimeShare;
   /** Bytes received so far, and how many had been received at the latest outage (invariant 5). */
@@ -136,6 +139,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #isDismissed = false;
   /** Whether no more input counts, as after a half-close. The connection ends once it has answered. */
   #isInputOver = false;
+  /** Whether the client has reset the connection. Its remaining requests run without replies. */
+  #isReset = false;
   #isEnding = false;
   #isClosed = false;
 
@@ -167,6 +172,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#holdUps = new HoldUpMeter(ports.nowMs, (ms) => ports.onHeldUp(this, ms));
     this.#share = new TimeShare(ports.turns, { serve: (isTurn) => this.#serve(isTurn) });
     this.#context = { session: this.session, services: ports.services };
+    this.#sequence = new LookupSequence(this.#lookups, this.#context);
     this.#parser = new RequestParser(ports.limits);
     this.#listen(socket);
   }
@@ -227,7 +233,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     await nextTurn();
     this.resume();
     this.flush();
-    if (this.#isClosed || this.#socket.writableLength <= OUTPUT_BYTES_HIGH) return;
+    if (this.#isClosed || !this.#isOutputBackedUp()) return;
     const timer = setTimeout(() => {
       this.#ports.services.counters.slowReadersTotal++;
       this.destroy();
@@ -244,7 +250,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
 
   /** Destroys the socket without waiting for in-flight requests. */
   destroy(): void {
-    this.#socket.destroy();
+    if (this.#isReset) this.#forget();
+    else this.#socket.destroy();
   }
 
   callDone(call: Call): void {
@@ -267,7 +274,9 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #noteOutage(call: Call): void {
     const { isUnordered, reconnects, stalls, nowMs } = this.#ports;
     this.#outageReply = call.reply;
-    // Input that was read ahead after a stall would otherwise still be in the socket, and must not fail.
+    // The client may have repeated its requests elsewhere, and each would take seconds to fail.
+    if (this.#isReset) this.close();
+    // Input that was read ahead would otherwise still be in the socket, and must not fail.
     const readAheadBytes = Math.max(0, this.#parser.pendingBytes - 2 * INPUT_BYTES_HIGH);
     if (!isUnordered) this.#outageBytes = this.#receivedBytes - readAheadBytes;
     if (this.#isDismissed || stalls.isRunning()) return;
@@ -317,8 +326,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     if (this.#share.isWaiting) this.#readOrPause(!this.#ports.stalls.isReadingAhead);
   }
 
-  /** @param isLast Whether the connection gets no further turn, so that its time is not limited. */
-  #serve(isTurn: boolean, isLast = false): void {
+  #serve(isTurn: boolean): void {
     const { stalls, services } = this.#ports;
     if (isTurn) this.wake();
     if (stalls.isRunning() && (!stalls.isStarting || this.#early !== undefined)) {
@@ -331,7 +339,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     for (let steps = 1; hasTime && !this.#isClosed; steps++) {
       const hasProgressed = this.#order.hasReady ? this.#maybeStartReady() : this.#maybeAdmitNext();
       if (!hasProgressed) break;
-      hasTime = isLast || steps % STEPS_PER_CHECK !== 0 || this.#share.hasTime();
+      hasTime = steps % STEPS_PER_CHECK !== 0 || this.#share.hasTime();
     }
     const count = services.counters.commandsTotal - commandsBefore;
     if (count > 0) this.#ports.onRead(count, this.#share.waitedMs);
@@ -433,9 +441,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
     }
     call.startMs = fastMonotonicMs();
     call.request.database = this.session.database;
-    this.#lookups.reader = call;
-    runHandler(handler, call, this.#context);
-    this.#lookups.reader = undefined;
+    if (call.keyspace === this.#lookups) this.#sequence.start(call, handler);
+    else runHandler(handler, call, this.#context);
   }
 
   #isRefused(call: Call): boolean {
@@ -468,7 +475,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 
   #readOrPause(isWaiting: boolean): void {
-    const isFull = this.#parser.pendingBytes > INPUT_BYTES_HIGH && isWaiting;
+    if (this.#isReset || this.#isClosed) return;
+    const isFull = !this.#ports.input.mayRead(this, isWaiting ? this.#parser.pendingBytes : 0);
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.#socket.pause();
@@ -482,32 +490,36 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 
   #isOutputBackedUp(): boolean {
-    return this.#writer.length + this.#socket.writableLength > OUTPUT_BYTES_HIGH;
+    return this.#writer.length + (this.#isReset ? 0 : this.#socket.writableLength) > OUTPUT_BYTES_HIGH;
   }
 
   /** Writes the buffered replies to the socket, and ends a closing connection that has no requests left. */
   flush(): void {
     if (this.#isClosed) return;
-    if (this.#hasPush) this.#ports.backlog.write(this.#socket, this.#writer.take());
+    if (this.#isReset) this.#writer.take();
+    else if (this.#hasPush) this.#ports.backlog.write(this.#socket, this.#writer.take());
     else if (this.#writer.length > 0) this.#socket.write(this.#writer.take());
     this.#hasPush = false;
-    if (this.#isEnding && this.#running.length === 0) {
-      this.#isClosed = true;
+    if (!this.#isEnding || this.#running.length > 0) return;
+    if (!this.#isReset) {
       endSocket(this.#socket, ENDING_MS_MAX);
       this.#socket.unref();
-      this.#forget();
     }
+    this.#forget();
   }
 
   #closed(): void {
-    // A client that closes without reading resets the connection. Its last writes may be waiting for a turn.
-    if (this.#share.isWaiting && this.#socket.errored !== null) this.#serve(false, true);
-    this.#isClosed = true;
-    this.#forget();
+    // A client that closes without reading resets the connection. Without an error, this node has closed it.
+    const isByClient = this.#socket.errored !== null && !this.#isClosed;
+    this.#isReset = isByClient && this.#ports.input.mayKeep(this, this.#parser.pendingBytes);
+    if (this.#isReset) this.#endInput();
+    else this.#forget();
   }
 
   #forget(): void {
     const { pubSub, tracker } = this.#ports.services;
+    this.#isClosed = true;
+    this.#ports.input.release(this);
     this.#share.leave();
     pubSub.forget(this.session);
     if (this.session.tracking !== undefined) tracker.turnOff(this.session);

@@ -7,14 +7,14 @@
 
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
-import { decide } from "../../core/replica/compute-write-effect.ts";
+import { decide, needsCurrent } from "../../core/replica/compute-write-effect.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { CollectionDrafts } from "./collection-drafts.ts";
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "./keyspace.ts";
 import type { Attributed } from "./stored-content.ts";
 
-const HELD_BYTES_MAX = 64 * 1024 * 1024;
+export const HELD_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface KeyViewPorts {
   /** The current time in Unix ms. It stays fixed during the transaction, so that no key expires midway. */
@@ -31,6 +31,12 @@ export interface KeyViewPorts {
 /** A buffered write. An `undefined` value deletes the key. */
 export type PendingWrite = Pick<Entry, "value" | "format" | "expiresAt"> & Attributed;
 
+/** An entry as it was read. `value` is `undefined` if caching it would have exceeded `heldBytesMax`. */
+export type ReadEntry = Omit<Got, "value"> & {
+  readonly value: Uint8Array | undefined;
+  readonly size: number;
+};
+
 /** A keyspace that records the versions it reads and buffers its writes. */
 export class KeyView implements Keyspace {
   readonly isPrivateView = true;
@@ -42,9 +48,10 @@ export class KeyView implements Keyspace {
   readonly blindDeletes = new Set<string>();
   /** Deleted keys that read as absent. They may still hold a stale value or a load's placeholder. */
   readonly absentDeletes = new Set<string>();
+  /** What the commands have learnt of each stored entry. They may replace others without looking at them. */
+  readonly observed = new Map<string, "value" | "existence">();
   readonly #ports: KeyViewPorts;
-  /** The entries read so far. `value` is `undefined` if caching it would have exceeded `heldBytesMax`. */
-  readonly #read = new Map<string, Omit<Got, "value"> & { readonly value: Uint8Array | undefined }>();
+  readonly #read = new Map<string, ReadEntry>();
   readonly #written = new Map<string, Got>();
   readonly #whenDone: (() => void)[] = [];
   #heldBytes = 0;
@@ -56,11 +63,6 @@ export class KeyView implements Keyspace {
     this.isSynchronous = ports.isSynchronous ?? false;
   }
 
-  /** Versions of the keys that were read, 0 for absent ones. */
-  get versions(): ReadonlyMap<string, number> {
-    return new Map([...this.#read].map(([key, { found, version }]) => [key, found ? version : 0]));
-  }
-
   /** The buffered writes, by key. */
   get writeSet(): ReadonlyMap<string, PendingWrite> {
     return new Map(
@@ -69,7 +71,7 @@ export class KeyView implements Keyspace {
   }
 
   /** The entry that was read under the key, before any write; `undefined` if the key was not read. */
-  asRead(key: string): (PendingWrite & Pick<Got, "found" | "version">) | undefined {
+  asRead(key: string): ReadEntry | undefined {
     return this.#read.get(key);
   }
 
@@ -104,13 +106,24 @@ export class KeyView implements Keyspace {
     return this.#isTorn;
   }
 
+  /** Loads a key ahead of the command that uses it. The answer does not count as observed. */
+  load(key: string, waiter: Waiter): void {
+    this.#load(key, waiter, (entry) => waiter.settle(entry));
+  }
+
   get(key: string, want: Wanted, waiter: Waiter): void {
+    this.#observe(key, "value");
     const needsBytes = want === "value" || want === "entry";
     this.#load(key, waiter, (entry) => waiter.settle(needsBytes ? this.drafts.resolve(entry) : entry));
   }
 
   write(key: string, change: Change & Attributed, waiter: Waiter): void {
+    if (needsCurrent(change)) this.#observe(key, change.type === "delete" ? "existence" : "value");
     this.#load(key, waiter, (entry) => waiter.settle(this.#change(key, change, entry)));
+  }
+
+  #observe(key: string, part: "value" | "existence"): void {
+    if (!this.#written.has(key) && this.observed.get(key) !== "value") this.observed.set(key, part);
   }
 
   #load(key: string, waiter: Waiter, use: (entry: Got) => void): void {
@@ -136,7 +149,8 @@ export class KeyView implements Keyspace {
 
   /** Adds a read's result to the read set. Copies the value, because its buffer is reused afterwards. */
   #note(key: string, answer: Got): Got {
-    const entry = { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
+    const value = Uint8Array.prototype.slice.call(answer.value);
+    const entry = { ...answer, value, size: value.length };
     const before = this.#read.get(key);
     if (before !== undefined && (before.found !== entry.found || before.version !== entry.version))
       this.#isTorn = true;

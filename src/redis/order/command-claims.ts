@@ -5,6 +5,7 @@
 //   other read of keys                       holds its keys' lanes      holds its hash tags' lanes
 //   write of keys                            alone, or a plain write    holds its hash tags' lanes
 //   script or EXEC that names all its keys   alone                      holds its hash tags' lanes
+//   PUBLISH                                  overlaps with PUBLISH      overlaps with PUBLISH
 //   anything else, such as PING or WATCH     alone                      alone
 //
 // A key without a hash tag is its own tag. Lanes ignore databases, because MOVE and COPY cross them.
@@ -17,6 +18,7 @@ import type { Claim } from "./command-order.ts";
 
 export const ALONE: Claim = { kind: "alone" };
 export const PLAIN_WRITE: Claim = { kind: "plainWrite" };
+const MESSAGE: Claim = { kind: "message" };
 /** For MULTI, and for a request that is refused or only queued. */
 export const NO_KEYS: Claim = { kind: "lanes", names: [], isShared: false };
 
@@ -34,6 +36,7 @@ export interface ClaimRules {
 export function commandClaim(command: Queued, isLookup: boolean, rules: ClaimRules): Claim {
   const { spec } = command;
   if (spec.name === "multi") return NO_KEYS;
+  if (spec.name === "publish" || spec.name === "spublish") return MESSAGE;
   if (!rules.isUnordered && (!spec.isReadOnly || isScript(spec))) return ALONE;
   return claimOfKeys(keysOf(command, rules), isLookup, rules);
 }

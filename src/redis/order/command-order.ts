@@ -5,7 +5,8 @@
 // order sent, so no two commands can wait for each other.
 //
 // Invariants:
-// 1. A command that runs `alone` overlaps with no other. Plain writes overlap only with plain writes.
+// 1. A command that runs `alone` overlaps with no other. Plain writes overlap only with plain writes, and
+//    messages with messages.
 // 2. Two commands with a common lane overlap only if both share it, and no other command lies between them.
 // 3. Commands that share a lane start in the order sent, which `pipelining/shared-lookups.ts` keeps.
 // 4. A command that waits for a lane does not delay commands in other lanes.
@@ -16,6 +17,8 @@ export type Claim =
   | { readonly kind: "alone" }
   /** The command queues in `pipelining/ordered-writes.ts`, which keeps the order. */
   | { readonly kind: "plainWrite" }
+  /** The command sends a message as it starts, and then only waits for the number of receivers. */
+  | { readonly kind: "message" }
   /** `names` has no repeats. */
   | { readonly kind: "lanes"; readonly names: readonly string[]; readonly isShared: boolean };
 

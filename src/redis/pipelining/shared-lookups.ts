@@ -23,7 +23,8 @@ const LOOKUPS_MAX = 16;
 interface Read {
   readonly call: Call;
   readonly want: Wanted;
-  readonly waiter: Waiter;
+  /** `undefined` once the read is discarded. */
+  waiter: Waiter | undefined;
 }
 
 /** The unanswered reads of one key, in the order sent. */
@@ -58,6 +59,13 @@ export class SharedLookups implements Keyspace {
   /** Notes that the connection has received more requests, which the lookups in flight are too old for. */
   noteArrival(): void {
     this.#arrivals++;
+  }
+
+  /** Leaves the waiting reads of all calls behind `last` unanswered, because those calls start again. */
+  discardAfter(last: Call): void {
+    this.noteArrival();
+    for (const { reads } of this.#queues.values())
+      for (const read of reads) if (read.call.inputEnd > last.inputEnd) read.waiter = undefined;
   }
 
   /** Starts the rounds that the budget now allows. */
@@ -104,7 +112,7 @@ export class SharedLookups implements Keyspace {
     queue.count = queue.reads.length;
     queue.arrivals = -1;
     if (first === undefined) this.#queues.delete(queue.key);
-    else if (!this.#budget.allows(first.call)) this.#paused.push(queue);
+    else if (!this.#mayAnswer(first)) this.#paused.push(queue);
     else if (queue.reads.every(({ want }) => isSame(want, first.want))) this.#lookUpOnce(queue);
     else this.#lookUpEach(queue);
   }
@@ -145,12 +153,18 @@ export class SharedLookups implements Keyspace {
     do {
       if (index >= lookupCount) this.#countShared(queue.key, answerAt(index));
       this.#answer(queue.reads[index]!, answerAt(index));
-    } while (++index < queue.count && this.#budget.allows(queue.reads[index]!.call));
+    } while (++index < queue.count && this.#mayAnswer(queue.reads[index]!));
     queue.reads.splice(0, index);
     this.#nextRound(queue);
   }
 
+  /** A discarded read takes no memory, and must not hold up the oldest call's new read. */
+  #mayAnswer({ call, waiter }: Read): boolean {
+    return waiter === undefined || this.#budget.allows(call);
+  }
+
   #answer({ call, waiter }: Read, answer: Answer): void {
+    if (waiter === undefined) return;
     if (answer.kind === "got") this.#budget.charge(call, answer.value.length);
     waiter.settle(answer);
   }

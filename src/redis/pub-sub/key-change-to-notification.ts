@@ -6,6 +6,7 @@ import { type CollectionKind, collectionKindOf } from "../../core/collections/co
 import type { FeedItem } from "../../core/messages/subscriptions.ts";
 import { bareValue } from "../../core/shared/entry-metadata.ts";
 import { longKeyIn } from "../../io/long-redis-keys.ts";
+import { CommandError } from "../protocol/errors.ts";
 import type { NotificationFlags } from "../protocol/notification-channels.ts";
 
 /** The name of an event in Redis, and the flag of `notify-keyspace-events` that enables it. */
@@ -24,6 +25,15 @@ const REMOVALS: Readonly<Record<"delete" | "expire" | "evict", RedisEvent>> = {
   expire: ["expired", "x"],
   evict: ["evicted", "e"],
 };
+
+const EVENTS: readonly string[] = Object.values({ ...WRITES, ...REMOVALS }).map(([name]) => name);
+
+/** @throws {CommandError} for the channel of an event that is never sent */
+export function checkEventChannel(channel: string): void {
+  const event = /^__keyevent@\d+__:(\w+)$/.exec(channel)?.[1];
+  if (event !== undefined && !EVENTS.includes(event))
+    throw new CommandError(`ERR the event '${event}' is never sent: the events are ${EVENTS.join(", ")}`);
+}
 
 export interface Notification {
   readonly database: number;

@@ -1,12 +1,13 @@
-// Cluster-wide PUBSUB queries (scatter-gather). Outside cluster mode, a client takes the whole cluster for
-// one Redis server, and expects PUBSUB to cover all subscribers. For example, socket.io waits for a response
-// from each subscriber that NUMSUB counts. So this node queries the other nodes and adds up their counts.
+// Cluster-wide counts for PUBSUB and PUBLISH (scatter-gather). Outside cluster mode, a client takes the whole
+// cluster for one Redis server, and expects them to cover all subscribers. For example, socket.io waits for a
+// response from each subscriber that NUMSUB counts. So this node queries the others and adds up their counts.
 //
-// A node counts as having no subscribers if it does not answer within `ANSWER_MS_MAX`, or if its release is
-// too old to support the query.
+// A node counts as having no subscribers if it does not answer within `ANSWER_MS_MAX`.
 
 import type { MemberId } from "../../base/ids.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import { LISTENED_MAX } from "../../core/messages/limits.ts";
+import { PROTOCOL_2 } from "../../core/messages/protocol.ts";
 import type { ListenedTo, Listeners, Listening, ShardListeners } from "../../core/messages/redis-server.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { CommandError } from "../protocol/errors.ts";
@@ -18,6 +19,7 @@ const ANSWER_MS_MAX = 500;
 
 export interface ListenerPorts {
   readonly pubSub: PubSub;
+  readonly view: Pick<ClusterView, "speaks">;
   /** Returns the reachable members other than this node. */
   others(): readonly MemberId[];
   /** Sends a message to a member. Returns false if the message cannot be sent. */
@@ -53,6 +55,17 @@ export class PubSubQueries {
   /** Number of distinct patterns with at least one subscriber. */
   async patternCount(): Promise<number> {
     return (await this.#queryAll({ kind: "listeners", of: "patterns", names: [] })).size;
+  }
+
+  /** Counts the subscriptions on the other nodes that a message on the channel would reach. */
+  async receiversElsewhere(channel: Uint8Array, isSharded: boolean): Promise<number> {
+    const { others, view } = this.#ports;
+    const asked = others().map((member) => {
+      // Shard channels have no patterns, and a node of the previous release does not count them.
+      const of = !isSharded && view.speaks(member, PROTOCOL_2) ? "receivers" : "names";
+      return this.#ask(member, { kind: kindOf(isSharded), of, names: [channel] });
+    });
+    return (await Promise.all(asked)).reduce((sum, answer) => sum + (answer?.items[0]?.count ?? 0), 0);
   }
 
   /** Handles a query or an answer from another node. */
@@ -108,6 +121,8 @@ export class PubSubQueries {
     const { pubSub } = this.#ports;
     if (of === "patterns") return pubSub.patterns().map((name) => ({ name: channelBytes(name), count: 1 }));
     const isSharded = kind === "shardListeners";
+    if (of === "receivers")
+      return names.map((name) => ({ name, count: pubSub.receiversOf(channelText(name), isSharded) }));
     const itemOf = (name: string): ListenedTo => ({
       name: channelBytes(name),
       count: isSharded ? pubSub.shardSubscribersOf(name) : pubSub.subscribersOf(name),

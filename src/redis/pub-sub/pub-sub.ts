@@ -60,7 +60,7 @@ export class PubSub {
     this.#sdk = sdk;
   }
 
-  /** Publishes a message cluster-wide. Like Redis Cluster, returns the number of receivers on this node. */
+  /** Publishes a message cluster-wide. Returns the number of receivers on this node. */
   publish(channel: Uint8Array, payload: Uint8Array, isSharded = false): number {
     this.#broadcast({ kind: isSharded ? "shardPublish" : "publish", channel, payload });
     if (isSharded) return this.deliverSharded(channel, payload);

@@ -58,7 +58,7 @@ export interface Session extends SessionOutput {
   queueBytes: number;
   /** Whether a request failed to queue, which makes EXEC fail. */
   isQueueBroken: boolean;
-  /** Versions of watched keys, 0 for absent ones. */
+  /** The state of each watched key at the time of WATCH (`atomic/key-states.ts`). */
   readonly watched: Map<string, number>;
   readonly channels: Set<string>;
   readonly patterns: Set<string>;

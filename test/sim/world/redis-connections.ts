@@ -7,11 +7,15 @@ import type { Socket } from "node:net";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { decide } from "../../../src/core/replica/compute-write-effect.ts";
+import { attributesOf } from "../../../src/core/shared/entry-attributes.ts";
+import { bareValue } from "../../../src/core/shared/entry-metadata.ts";
 import { RoundRobinScheduler } from "../../../src/io/flow-control/round-robin-scheduler.ts";
+import { ReadReservations } from "../../../src/redis/atomic/read-reservations.ts";
 import { newCounters } from "../../../src/redis/calls/command-context.ts";
 import { CommandStatistics } from "../../../src/redis/calls/command-statistics.ts";
 import { newCommandFinder } from "../../../src/redis/commands/command-registry.ts";
 import { Connection, type ConnectionPorts } from "../../../src/redis/connection/connection.ts";
+import { InputBudget } from "../../../src/redis/connection/input-budget.ts";
 import { ReconnectPolicy } from "../../../src/redis/failover/reconnect-policy.ts";
 import { StallCheck } from "../../../src/redis/failover/stall-check.ts";
 import { EditQueue } from "../../../src/redis/keyspace/edit-queue.ts";
@@ -32,6 +36,11 @@ const lua = new WorkerJobHandler();
 /** Draws the time of one hop. */
 export type Delay = () => number;
 
+/** Commands see a value without its metadata. */
+function asRead(stored: Got = NOT_FOUND): Got {
+  return { ...bareValue(stored), attributes: attributesOf(stored) };
+}
+
 export class DelayedKeyspace implements Keyspace {
   readonly isPrivateView = false;
   readonly view = { ring: {}, allSpeak: () => true, lacking: () => [] };
@@ -50,12 +59,12 @@ export class DelayedKeyspace implements Keyspace {
   }
 
   guess(key: string): Got {
-    return this.#copies.get(key) ?? NOT_FOUND;
+    return asRead(this.#copies.get(key));
   }
 
   get(key: string, want: Wanted, waiter: Waiter): void {
     const read = (): Got => {
-      const entry = this.#entries.get(key) ?? NOT_FOUND;
+      const entry = asRead(this.#entries.get(key));
       return want === "value" || want === "exists" ? { ...entry, version: 0, expiresAt: 0 } : entry;
     };
     if (this.isLocal(key)) waiter.settle(read());
@@ -129,7 +138,9 @@ export class SimulatedConnections {
       ...{ keyspace: this.keyspace, edits: new EditQueue(), counters: newCounters(), store: nothing },
       ...{ scripts: { run }, scriptCache: new ScriptCache(nothing), statistics: new CommandStatistics() },
       ...{ valueBytesMax: BYTES_MAX, wallMs: () => WALL_MS, onBug: console.error },
+      ...{ isUnordered, reservations: new ReadReservations(this.keyspace) },
       isLoading: () => false,
+      listeners: { receiversElsewhere: async () => 0 },
       pubSub: { forget: nothing },
       databases: { check: nothing },
     };
@@ -142,6 +153,7 @@ export class SimulatedConnections {
       ...{ services, isUnordered, wake, commandOf: newCommandFinder(), nowMs: () => this.queue.nowMs },
       limits: { argumentsMax: 1_000, argumentBytesMax: BYTES_MAX, requestBytesMax: BYTES_MAX },
       turns: new RoundRobinScheduler({ nowMs: () => 0 }),
+      input: new InputBudget(),
       onRead: () => {},
       barrier: { pass: (work: () => void) => work() },
       batches: new BatchPolicy(

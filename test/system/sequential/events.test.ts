@@ -13,7 +13,7 @@ async function subscribedNode(cluster: LocalCluster, channel: string): Promise<s
   const names: string[] = [];
   for (const { name, redisAddress } of cluster.nodes()) {
     const redis = closedLater(await RawRedis.open(redisAddress!));
-    // PUBLISH counts only the subscribers on the node that receives the command.
+    // In cluster mode, PUBLISH counts only the subscribers on the node that receives the command.
     if ((await redis.ask(`publish ${channel} probe`)) === ":1\r\n") names.push(name);
   }
   expect(names).toHaveLength(1);
@@ -21,7 +21,12 @@ async function subscribedNode(cluster: LocalCluster, channel: string): Promise<s
 }
 
 test("a subscription reports a gap and continues after its node is killed", async () => {
-  const options = { nodes: 3, redisBasePort: 0, client: { timeout: 20_000 } };
+  const options = {
+    nodes: 3,
+    redisBasePort: 0,
+    nodeArguments: ["--redis-cluster"],
+    client: { timeout: 20_000 },
+  };
   await withLocalSession(options, async ({ cluster, cache }) => {
     await cluster.untilSafe();
     const heard: string[] = [];

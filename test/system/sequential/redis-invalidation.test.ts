@@ -198,6 +198,7 @@ describe("With full memory", () => {
     nodes = await startThree({ eviction, memory: `${megabytes}mb` });
     const redis = await dial(nodes[0]!);
     const [group, keys] = await storeGroup(redis, size);
+    await nodes[0]!.cache().setOf("unused").add("member");
     for (let written = 0; written < 2 * megabytes; written++) {
       if (written % megabytes === 0) expect(await send(redis, ["exists", ...keys])).toBe(`:${size}\r\n`);
       await writeMegabyte();
@@ -207,8 +208,8 @@ describe("With full memory", () => {
     return send(redis, ["exists", ...keys]);
   }
 
-  test("A flush misses its entries, and the status counts the evicted index, with eviction all", async () => {
-    expect(await staleAfterFlush("all", 1_000)).toBe(":1000\r\n");
+  test("A flush leaves none of 1,000 entries with eviction all, which evicts a set of the SDK", async () => {
+    expect(await staleAfterFlush("all", 1_000)).toBe(":0\r\n");
     expect(nodes[0]!.status().store.persistentCollectionEvictionsTotal).toBe(1);
   });
 

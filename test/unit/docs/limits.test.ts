@@ -97,7 +97,12 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "members requested with a negative count from `HRANDFIELD`, `SRANDMEMBER` or `ZRANDMEMBER`": [
     "redis/collections REPEATED_MAX",
   ],
-  "transaction size": ["redis QUEUE_MAX", "redis QUEUE_BYTES_MAX", "redis WATCHED_MAX"],
+  "transaction size": [
+    "redis QUEUE_MAX",
+    "redis ATOMIC_KEYS_MAX",
+    "redis QUEUE_BYTES_MAX",
+    "redis WATCHED_MAX",
+  ],
   "script execution": [
     "redis SCRIPT_MS_MAX",
     "redis EXTRA_MS_MAX",

@@ -203,15 +203,13 @@ describe("The Redis server", () => {
     expect(await redis.ask("get w")).toBe("$2\r\n10\r\n");
   });
 
-  test("refuses a transaction that it cannot run atomically", async () => {
+  test("commits a transaction of 101 keys after WATCH", async () => {
     await fresh();
     const writes = Array.from({ length: 101 }, (_, index) => `set w${index} 1`);
     for (const line of ["watch w", "multi", ...writes]) await redis.ask(line);
 
-    expect(await redis.ask("exec")).toMatch(/^-EXECABORT/);
-    expect(await redis.ask("exists w1 w2")).toBe(":0\r\n");
-    for (const line of ["multi", ...writes]) await redis.ask(line);
     expect(await redis.ask("exec")).toMatch(/^\*101\r\n\+OK\r\n/);
+    expect(await redis.ask("exists w1 w100")).toBe(":2\r\n");
   });
 
   test("returns every key that stays from SCAN, while others come and go", async () => {

@@ -45,3 +45,32 @@ test.each([
     expect(decide.mock.calls.map(([, { isCommitted }]) => isCommitted)).toEqual(decisions);
   },
 );
+
+test.each([
+  [250, 0],
+  [251, 50],
+])("CommitCoordinator that has prepared after %i ms commits %i ms later", (ms, waitMs) => {
+  const [call, decide] = [vi.fn<CommitCoordinatorParts["call"]>(), vi.fn()];
+  let nowMs = ms;
+  const tasks = {
+    ...{ register: vi.fn(), forget: vi.fn(), nextOperation: () => ({ opClient: 1, opSeq: 1 }) },
+    wake(task: CommitCoordinator, atMs: number) {
+      nowMs = atMs;
+      task.timer(at(atMs));
+    },
+  };
+  const transactions = { clearedVersionOf: () => 0, outcomeOf: vi.fn(), decide };
+  const parts = { transactions, call, tasks, preparing: new Set() };
+  const plan = {
+    record: "r",
+    batches: [[{ key: "a", ...ITEM }]],
+    isRepeat: false,
+    begunAt: 0,
+    untilMs: 2_000,
+  };
+  new CommitCoordinator(parts as unknown as CommitCoordinatorParts, plan, vi.fn()).start(at(0));
+
+  call.mock.calls[0]![1]({ kind: "written", id: 0, outcome: true }, at(ms));
+
+  expect([decide.mock.calls[0]![1].isCommitted, nowMs - ms]).toEqual([true, waitMs]);
+});

@@ -3,6 +3,7 @@ import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { TransactionItem } from "../../../../src/core/messages/values.ts";
 import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { isPrepared } from "../../../../src/core/store/entry.ts";
+import { COMMIT_WAIT_MS } from "../../../../src/core/transactions/commit-coordinator.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
@@ -69,7 +70,7 @@ describe("a commit in batches", () => {
   it("changes all keys at one instant when it takes longer than replicas wait for a decision", () => {
     const id = startCommit();
 
-    trio.run(1_200);
+    trio.run(1_200 + COMMIT_WAIT_MS);
     expect(textOf(trio.reply(trio.get(keys[0]!)))).toBeUndefined();
     trio.run(50);
     expect(textOf(trio.reply(trio.get(keys[0]!)))).toBe("new");
@@ -113,7 +114,7 @@ describe("a commit in batches", () => {
 
   it("is settled by a replica over several ticks when the coordinator falls silent after its decision", () => {
     startCommit();
-    trio.run(1_250);
+    trio.run(1_250 + COMMIT_WAIT_MS);
     expect(statesOn("b")).toContain("prepared");
 
     for (let count = 0; count < 2; count++) trio.node("b").transactions.tick(trio.now);

@@ -7,6 +7,7 @@ import type { Change, TransactionItem } from "../../../../src/core/messages/valu
 import { decide } from "../../../../src/core/replica/compute-write-effect.ts";
 import { runAtomically } from "../../../../src/redis/atomic/group-commit.ts";
 import type { AtomicRun } from "../../../../src/redis/atomic/optimistic-commit.ts";
+import { ReadReservations } from "../../../../src/redis/atomic/read-reservations.ts";
 import type { Context } from "../../../../src/redis/calls/command-context.ts";
 import { EditQueue } from "../../../../src/redis/keyspace/edit-queue.ts";
 import { ask } from "../../../../src/redis/keyspace/fan-out.ts";
@@ -71,7 +72,8 @@ class MapKeyspace implements Keyspace {
 
   #commit(items: readonly TransactionItem[]): boolean {
     const versionOf = (key: string) => (this.text(key) === undefined ? 0 : this.entries.get(key)!.version);
-    if (items.some(({ key, ifVersion }) => versionOf(key) !== ifVersion)) return false;
+    if (items.some(({ key, condition, ifVersion }) => condition !== "none" && versionOf(key) !== ifVersion))
+      return false;
     for (const { key, value, isRead } of items) if (!isRead) this.put(key, Buffer.from(value!).toString());
     return true;
   }
@@ -109,6 +111,7 @@ function run<T>(
   const services = {
     keyspace,
     edits: new EditQueue(),
+    reservations: new ReadReservations(keyspace),
     valueBytesMax: 2 ** 28,
     store: () => undefined,
     wallMs: () => NOW_MS,
@@ -202,6 +205,15 @@ describe("runAtomically", () => {
     expect(outcome).toEqual({ kind: "done", result: ["3", "3"] });
   });
 
+  test("gives up a read of several keys that never stop changing", async () => {
+    const keys = new MapKeyspace();
+    keys.before = (what) => what === "read a" && keys.put("a", "changed");
+
+    const outcome = await run(keys, async (view) => [await read(view, "a"), await read(view, "b")]);
+
+    expect(outcome).toEqual({ kind: "busy" });
+  });
+
   test("writes nothing when a watched key has changed, whether it is written or not", async () => {
     const keys = new MapKeyspace();
     keys.put("w", "changed");
@@ -212,13 +224,17 @@ describe("runAtomically", () => {
     expect([keys.text("w"), keys.text("k")]).toEqual(["changed", undefined]);
   });
 
-  test("writes nothing when a key cannot be read", async () => {
+  test("writes nothing when it would write over 100 keys, or a key cannot be read", async () => {
     const keys = new MapKeyspace();
+    const many = async (view: KeyView) => {
+      for (let index = 0; index <= 100; index++) await set(view, `k${index}`, "1");
+    };
     const blind = async (view: KeyView) => {
       await set(view, "a", "1");
       await read(view, "away");
     };
 
+    expect(await run(keys, many)).toEqual({ kind: "several" });
     expect(await run(keys, blind)).toEqual({ kind: "failed", failure: NO_QUORUM });
     expect(keys.entries.size).toBe(0);
   });

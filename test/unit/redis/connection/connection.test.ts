@@ -3,6 +3,7 @@ import { Duplex } from "node:stream";
 import { expect, test, vi } from "vitest";
 import { RoundRobinScheduler } from "../../../../src/io/flow-control/round-robin-scheduler.ts";
 import { Connection, type ConnectionPorts } from "../../../../src/redis/connection/connection.ts";
+import { InputBudget } from "../../../../src/redis/connection/input-budget.ts";
 import { StallCheck } from "../../../../src/redis/failover/stall-check.ts";
 import { deferred } from "../../../../src/server/async-helpers.ts";
 
@@ -14,6 +15,7 @@ function setUp(over: object = {}) {
     services: { isSecured: false, wallMs: () => 0, keyspace, counters: {}, pubSub: { forget: () => {} } },
     limits: { argumentsMax: 10, argumentBytesMax: 1024 * 1024, requestBytesMax: 1024 * 1024 },
     stalls: new StallCheck({ detectStall: () => {}, connections: () => [], nowMs: () => 0 }),
+    input: new InputBudget(),
     nowMs: () => 0,
     turns: new RoundRobinScheduler({ nowMs: () => 0 }),
     onRead: () => {},
@@ -31,8 +33,8 @@ test("Connection leaves in the socket what comes while the node has enough to do
   const { socket, keyspace, held, connection } = setUp();
   keyspace.isFull = true;
 
-  socket.push("*2\r\n$3\r\nSET\r\n$200000\r\n");
-  socket.push("x".repeat(100_000));
+  socket.push("*2\r\n$3\r\nSET\r\n$6000000\r\n");
+  socket.push("x".repeat(5_000_000));
   await vi.waitFor(() => expect(socket.isPaused()).toBe(true));
   expect(held).toContain(connection);
 
@@ -65,6 +67,11 @@ test.each([
     turns: new RoundRobinScheduler({ nowMs: () => commands / 100 }),
     commandOf: () => void commands++,
     onClose: () => closed.resolve(),
+    wake: (connection: Connection) =>
+      setImmediate(() => {
+        connection.resume();
+        connection.flush();
+      }),
   });
   socket.emit("data", Buffer.from("UNKNOWN\r\n".repeat(1_000)));
 

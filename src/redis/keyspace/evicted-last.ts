@@ -1,0 +1,24 @@
+// Redis evicts nothing by default, and clients rely on that for what they cannot load again: locks, and the
+// indexes by which they flush a tag. A command does not say what its key is for, so its form decides. A full
+// node evicts these last:
+//
+// - Every collection. Whether it will get a TTL is unknown when it is created, and indexes often get one.
+// - Short strings that are set only if absent, or by a script. That is how locks are taken and extended.
+
+import { type Attributes, NO_ATTRIBUTES } from "../../core/shared/entry-attributes.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
+
+/** A longer string is a cached value and no lock's token. Many of them would crowd out the locks. */
+const TOKEN_BYTES_MAX = 256;
+
+const EVICTED_LAST: Attributes = Object.freeze({ ...NO_ATTRIBUTES, isEvictedLast: true });
+
+/** The attributes of an entry that is evicted last. A long key has none: its header holds the whole key. */
+export function evictedLast(key: string): Attributes | undefined {
+  return isLongKey(key) ? undefined : EVICTED_LAST;
+}
+
+/** The attributes of a string that may be a lock. */
+export function lockAttributes(key: string, value: Uint8Array | undefined): Attributes | undefined {
+  return value !== undefined && value.length <= TOKEN_BYTES_MAX ? evictedLast(key) : undefined;
+}
