@@ -1,4 +1,4 @@
-// Builds the package with Rolldown (`npm run build`). Each file of `src/adapters` is an entry point, `ringhold/NAME`.
+// Builds the package with Rolldown. Each file of `src/adapters` is an entry point, `ringhold/NAME`.
 //
 // `dist/src` is what Node.js and Deno load. Its only third-party code is the dashboard's page and the Lua
 // binary: the dependencies come from `node_modules`. The library is CommonJS, and its ES modules only
