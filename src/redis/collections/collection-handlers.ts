@@ -83,7 +83,7 @@ function readingInSteps(handler: Handler, bytes: number): Handler {
 
 /**
  * Whether a `NativeEdit` that failed should be retried as a transaction. That helps if a number was too large
- * for such an edit, or if some node runs a release that does not support such edits.
+ * for such an edit, or if the edit was refused, as it is for a long key.
  */
 function needsTransaction({ code, applied }: Failure): boolean {
   return code === "ERR_NOT_A_NUMBER" || (code === "ERR_UNSUPPORTED" && applied === "no");
