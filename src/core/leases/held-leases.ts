@@ -27,7 +27,7 @@ import type { Now } from "../state-machine.ts";
 
 /** The holder's lease is this much shorter, for clocks that run at different rates and rounded times. */
 const MARGIN_MS = 5;
-/** For this long after a read has needed a member's lease, every heartbeat renews it, even out of turn. */
+/** For this long after a read, every heartbeat renews all leases, also in a large cluster. */
 const RENEWED_MS = 5_000;
 /** How long a refusal may await its confirmation, or a former replica its grant, before anti-entropy runs. */
 const AWAITED_MS_MAX = 2_000;
@@ -35,7 +35,6 @@ const AWAITED_MS_MAX = 2_000;
 interface Grantor {
   /** When the latest granted request was sent. */
   askedMs: number;
-  neededMs: number;
   /** When its port began to refuse connections. */
   refusedMs: number;
   /** Whether another member has confirmed that refusal. */
@@ -56,6 +55,7 @@ export class HeldLeases {
   readonly #grantors = new Map<MemberId, Grantor>();
   /** Invariant 5: the former replicas, each with the slots that it has left. */
   readonly #formers = new Map<MemberId, Slot[]>();
+  #neededMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: HeldLeasesParts) {
     this.#parts = parts;
@@ -67,6 +67,7 @@ export class HeldLeases {
     const replicas = view.ring?.preferenceList(slot) ?? [];
     // Every quorum includes this node, unless a planned ring has taken effect without its knowledge.
     if (replicas.length === majorityOf(replicas.length) && view.plannedRing === undefined) return true;
+    this.#neededMs = monoMs;
     let granted = 0;
     let ended = 0;
     for (const member of replicas) {
@@ -78,14 +79,12 @@ export class HeldLeases {
   }
 
   #isGranted(member: MemberId, nowMs: number): boolean {
-    const grantor = this.#grantorOf(member);
-    grantor.neededMs = nowMs;
-    return lastsUntil(grantor, nowMs);
+    return lastsUntil(this.#grantorOf(member), nowMs);
   }
 
-  /** Whether reads have recently needed the member's lease. */
-  isNeeded(member: MemberId, nowMs: number): boolean {
-    return nowMs - (this.#grantors.get(member)?.neededMs ?? Number.NEGATIVE_INFINITY) < RENEWED_MS;
+  /** Whether a read has recently needed a lease. */
+  areNeeded(nowMs: number): boolean {
+    return nowMs - this.#neededMs < RENEWED_MS;
   }
 
   /** The age of the oldest lease from any member: this node has all writes that were acknowledged earlier. */
@@ -162,7 +161,7 @@ export class HeldLeases {
     let grantor = this.#grantors.get(member);
     if (grantor === undefined) {
       const never = Number.NEGATIVE_INFINITY;
-      grantor = { askedMs: never, neededMs: never, refusedMs: never, hasEnded: false };
+      grantor = { askedMs: never, refusedMs: never, hasEnded: false };
       this.#grantors.set(member, grantor);
     }
     return grantor;

@@ -9,7 +9,7 @@
 //    (membership-lease.ts). In a small cluster, every member is pinged each time.
 // 2. Members that have been silent since a message was sent to them, owe a pong, or are unreachable. So a
 //    large cluster detects silence nearly as fast as a small one.
-// 3. Members whose read lease is in use (`leases/held-leases.ts`).
+// 3. All members, while reads need their leases (`leases/held-leases.ts`).
 // If a member pings shortly before its own turn, it is pinged early, so that pong and ping share a frame.
 //
 // Pongs carry the peer's clocks. Each pong gives a sample of the monotonic clock offset: peer time - local
@@ -58,7 +58,7 @@ export function roundOf(members: number, leaseMs: number): Readonly<{ turns: num
 export interface LeaseRequests {
   /** The ring under which a ping to the member asks for a lease; `undefined` for a plain ping. */
   ringIdFor(member: MemberId): RingId | undefined;
-  isNeeded(member: MemberId, nowMs: number): boolean;
+  areNeeded(nowMs: number): boolean;
 }
 
 interface Peer {
@@ -205,7 +205,7 @@ export class Heartbeats {
   pinged(member: MemberId, now: Now): void {
     const peer = this.#peers.get(member);
     if (peer === undefined || now.monoMs - peer.lastPingMs < this.#round.roundMs / 2) return;
-    if (this.#leases?.isNeeded(member, now.monoMs) === true) return;
+    if (this.#leases?.areNeeded(now.monoMs) === true) return;
     this.#turnsTaken++;
     this.#ping(member, peer, now);
   }
@@ -331,7 +331,7 @@ export class Heartbeats {
 
   /** The members to ping now: the next in round-robin order, and those whose reachability needs checking. */
   #due(now: Now): readonly [MemberId, Peer][] {
-    const isPingAllDue = this.#isPingAllDue;
+    const isPingAllDue = this.#isPingAllDue || this.#leases?.areNeeded(now.monoMs) === true;
     let turns = this.#round.turns - this.#turnsTaken;
     this.#isPingAllDue = false;
     this.#turnsTaken = 0;
@@ -343,8 +343,7 @@ export class Heartbeats {
       if (isTurn) turns--;
       const isOwing = now.monoMs - peer.owesSinceMs >= HEARTBEAT_MS / 2;
       const isNeeded = isOwing || !peer.isReachable || peer.isWanted || unanswering.has(member);
-      if (isTurn || isNeeded || isPingAllDue || this.#leases?.isNeeded(member, now.monoMs) === true)
-        due.push([member, peer]);
+      if (isTurn || isNeeded || isPingAllDue) due.push([member, peer]);
     }
     return due;
   }

@@ -13,6 +13,12 @@ const SEEDS_MAX = 40;
  * makes that seed miss, the test only takes longer.
  */
 const CATCHING_SEEDS: Readonly<Record<string, number>> = {
+  "lone-reader": 2,
+  "unawaited-lease": 2,
+  "unconfirmed-refusals": 2,
+  "unrevoked-removals": 5,
+  "forgotten-first": 5,
+  "lasting-lease": 3,
   "ageless-commits": 6,
   "unseen-own-writes": 2,
   "silent-expiry": 2,

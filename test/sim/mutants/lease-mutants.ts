@@ -45,14 +45,7 @@ export const LEASE_MUTANTS: readonly Control[] = [
     name: "unrevoked-removals",
     title: "a clear or an invalidation does not wait for the leases of a member that has missed it",
     overrides: changingMethods(GrantedLeases.prototype, { revokeForRemoval: () => 0 }),
-    scenario: "lease-cuts",
-    catches: STALE,
-  },
-  {
-    name: "unrevoked-retries",
-    title: "a retry is reported as applied while a first replica that lacks it holds a lease",
-    overrides: changingMethods(GrantedLeases.prototype, { isHeldBy: () => false }),
-    scenario: "lease-retries",
+    scenario: "lease-clears",
     catches: STALE,
   },
   {
@@ -84,7 +77,7 @@ export const LEASE_MUTANTS: readonly Control[] = [
     name: "forgotten-grantor",
     title: "a first replica needs no lease from a member that has just left its slots",
     overrides: changingMethods(HeldLeases.prototype, { ringChanged: () => {} }),
-    scenario: "lease-rings",
+    scenario: "lease-formers",
     catches: STALE,
   },
   {

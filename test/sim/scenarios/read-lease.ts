@@ -2,6 +2,7 @@
 // client here reaches only one node. So every node answers reads and coordinates writes, even if cut off.
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
+import { READ_LEASE_MS } from "../../../src/core/shared/failover-timing.ts";
 import { Invalidators } from "../callers/invalidators.ts";
 import { finish } from "../checkers/judge.ts";
 import { Violation } from "../checkers/violation.ts";
@@ -32,6 +33,7 @@ const pause: Fault = (world, [id], chance) => world.pause(id, 100 + chance.below
 
 const crashCoordinator: Fault = (world, [id, other], chance) => {
   const heal = world.cut([other], [id]);
+  writeAll(world, `c-${other}`);
   world.run(600 + chance.below(600));
   world.crash(other);
   heal();
@@ -39,25 +41,70 @@ const crashCoordinator: Fault = (world, [id, other], chance) => {
   world.restart(other);
 };
 
-/** Heartbeats get through, and hints take long. */
+/** Heartbeats get through, but writes and hints do not. */
 const loseWrites: Fault = (world, [id, other]) => {
-  const heal = world.cut([other], [id]);
-  world.run(600);
-  const lose = world.network.lose(other, id, 0.4);
-  heal();
-  during(world, lose, 3_000);
+  world.connections.maybeHold = ({ source, target, messages }) =>
+    source === other &&
+    target === id &&
+    messages.some(({ kind }) => kind === "replicate" || kind === "decide");
+  writeAll(world, `c-${other}`);
+  world.run(3_000);
+  world.connections.maybeHold = undefined;
 };
 
-/** A write reaches its quorum, and its client loses the connection and retries. */
-const retryElsewhere: Fault = (world, [id, ...others], chance) => {
-  const heal = world.cut([id], others);
+/** Writes reach their quorums, and their client then retries them on another node. */
+const retryElsewhere: Fault = (world, [id, other, ...rest]) => {
   world.connections.reset(world.node(id));
-  for (let count = 0; count < 8; count++) {
-    world.run(10 + chance.below(40));
-    for (const other of others) world.connections.reset(world.clients.get(`c-${other}`)!);
-  }
+  world.run(0.5);
+  const heal = world.cut([id], [other, ...rest, "sdk"]);
+  writeAll(world, "sdk");
+  const healClient = world.cut(["sdk"], [other]);
+  readAll(world, `c-${id}`);
+  healClient();
   heal();
 };
+
+const missClears: Fault = (world, [id, other]) => {
+  const heal = world.cut([id], [other]);
+  writeAll(world, `c-${id}`);
+  world.run(1_000);
+  const clears = {
+    ...LOAD,
+    firstCaller: 10_000 * Math.round(world.nowMs),
+    callers: 1,
+    pauseMs: 1,
+    weights: { clear: 1 },
+  };
+  const workload = world.startWorkload(clears, [world.clients.get(`c-${other}`)!]);
+  during(world, () => workload.stop(), 3);
+  during(world, heal, 2_000);
+};
+
+/** Reads each key often through the client, for as long as a lease lasts. */
+function readAll(world: World, client: string): void {
+  const reads = {
+    ...LOAD,
+    firstCaller: 10_000 * Math.round(world.nowMs) + 100,
+    callers: 12,
+    pauseMs: 10,
+    weights: READS,
+  };
+  const workload = world.startWorkload(reads, [world.clients.get(client)!]);
+  during(world, () => workload.stop(), READ_LEASE_MS);
+}
+
+/** Starts about one write of each key through the client. */
+function writeAll(world: World, client: string): void {
+  const writes = {
+    ...LOAD,
+    firstCaller: 10_000 * Math.round(world.nowMs),
+    callers: LOAD.keys,
+    pauseMs: 2,
+    weights: { set: 1 },
+  };
+  const workload = world.startWorkload(writes, [world.clients.get(client)!]);
+  during(world, () => workload.stop(), 4);
+}
 
 const reject: Fault = (world, [id, other, ...rest], chance) => {
   const others = chance.chance(0.5) ? [other] : [other, ...rest];
@@ -78,18 +125,24 @@ function awaitJoin(world: World, ids: readonly string[]): void {
   const before = world.node(ids[0]!).ringId;
   world.startNode(id);
   for (const client of world.clients.keys()) if (client.startsWith("c-")) world.cut([client], [id]);
-  for (let ms = 0; ms < 10_000 && ids.every((each) => world.node(each).ringId === before); ms++) world.run(1);
+  for (let ms = 0; ms < 10_000 && ids.every((each) => world.node(each).ringId === before); ms += 0.1)
+    world.run(0.1);
 }
 
 const missRing: Fault = (world, ids) => {
   const before = world.node(ids[0]).ringId;
   awaitJoin(world, ids);
   const id = ids.find((each) => world.node(each).ringId === before) ?? ids[0];
-  during(world, world.cut([id], [...world.nodes.keys(), "sdk"]), 1_000);
+  const heal = world.cut([id], [...world.nodes.keys(), "sdk"]);
+  world.run(20);
+  for (const other of ids) if (other !== id) writeAll(world, `c-${other}`);
+  readAll(world, `c-${id}`);
+  during(world, heal, 500);
 };
 
 const loseCoordinator: Fault = (world, ids) => {
   const heal = world.cut([ids[0]], [ids[1]]);
+  writeAll(world, `c-${ids[1]}`);
   world.run(800);
   awaitJoin(world, ids);
   during(world, heal, 3_000);
@@ -97,18 +150,21 @@ const loseCoordinator: Fault = (world, ids) => {
 
 export const READ_LEASE_SCENARIOS: readonly Scenario[] = [
   fresh("cuts", "Links are cut or slow, and nodes pause", [cutOff, cutLink, slowDown, pause]),
-  fresh("loss", "A link heals, but loses many frames", [loseWrites]),
-  fresh("retries", "Clients retry writes that wait for a lease", [retryElsewhere]),
-  fresh("crashes", "A node crashes with writes that another has missed", [crashCoordinator]),
   fresh("firewall", "A firewall refuses a running node's connections", [reject]),
   fresh("sleep", "A machine is paused with its clocks", [suspend]),
-  fresh("rings", "Nodes join while a member is cut off", [missRing, loseCoordinator]),
+  fresh("crashes", "A node crashes with writes that another has missed", [crashCoordinator]),
+  fresh("loss", "A link loses writes and hints, but no heartbeats", [loseWrites]),
+  fresh("retries", "A client retries writes that wait for a lease", [retryElsewhere]),
+  fresh("clears", "The coordinator of a clear cannot reach a first replica", [missClears]),
+  fresh("rings", "A member is cut off just before it learns of a new ring", [missRing]),
+  fresh("formers", "A join takes slots from a node that owes their first replica writes", [loseCoordinator]),
   {
     name: "lease-survivor",
     title: "Two of three nodes crash with writes that the third has missed: its default reads fail.",
     run(make, seed) {
       const world = start(make, { count: 3, options: { node: { recover: "never" } } });
       const [id, ...others] = prngFor(seed, "scenario").shuffled([...world.nodes.keys()]);
+      startWriters(world);
       const heal = world.cut([id!], others);
       world.run(1_000);
       for (const other of others) world.crash(other);
@@ -127,27 +183,30 @@ export const READ_LEASE_SCENARIOS: readonly Scenario[] = [
   },
 ];
 
+/** Even seeds write all the time. Odd ones only in a fault, since later writes would hide a stale value. */
 function fresh(name: string, title: string, faults: readonly Fault[]): Scenario {
   return {
     name: `lease-${name}`,
     title: `${title}: no default read is stale.`,
     run(make, seed) {
       const chance = prngFor(seed, "scenario");
-      const network = chance.chance(name === "loss" ? 1 : 0.3)
+      const network = chance.chance(0.3)
         ? ({ mode: "datagram", tailChance: 0.05, tailMsMax: 100 } as const)
         : {};
       const count = 3 + chance.below(3);
       const world = start(make, { count, options: { network } });
       const invalidators = new Invalidators(world);
+      if (seed % 2 === 0) startWriters(world);
       // A clear would remove the invalidators' rows.
-      if (chance.chance(0.5))
+      if (seed % 4 === 0)
+        world.startWorkload({ ...LOAD, firstCaller: 100, pauseMs: 3_000, weights: { clear: 1 } });
+      else if (name !== "clears")
         invalidators.readBack(invalidators.fill(40, world.clients.get("sdk"), "quorum"));
-      else world.startWorkload({ ...LOAD, firstCaller: 100, pauseMs: 3_000, weights: { clear: 1 } });
       for (let round = 0; round < ROUNDS; round++) {
-        world.run(300 + chance.below(500));
+        world.run(1_000 + chance.below(500));
         const ids = chance.shuffled([...world.nodes.keys()].slice(0, count));
         chance.pick(faults)!(world, ids as [string, string], chance);
-        world.run(1_500);
+        world.run(1_000);
         world.awaitSettled("the cluster to recover", 60_000);
       }
       invalidators.stop();
@@ -156,9 +215,20 @@ function fresh(name: string, title: string, faults: readonly Fault[]): Scenario 
   };
 }
 
-const LOAD = { keys: 12, pauseMs: 20, timeoutMs: 1_000, read: "one" } as const;
+function startWriters(world: World): void {
+  world.startWorkload({
+    ...LOAD,
+    callers: 2 * world.clients.size,
+    pauseMs: 80,
+    weights: { set: 4, delete: 1 },
+  });
+}
 
-/** Starts a cluster with one client for each node, an ordinary one, and their load. */
+/** A workload reads only the kinds of keys that it may write. */
+const READS = { get: 1, set: 1e-9 } as const;
+const LOAD = { keys: 24, pauseMs: 20, timeoutMs: 1_000, read: "one" } as const;
+
+/** Starts a cluster with one client for each node, an ordinary one, and their readers. */
 function start(
   make: WorldMaker,
   { count, options }: { count: number; options: Partial<WorldOptions> },
@@ -175,14 +245,12 @@ function start(
   }
   world.startClient("sdk");
   world.run(1_000);
-  world.startWorkload({ ...LOAD, callers: 2 * (count + 1), pauseMs: 150, weights: { set: 4, delete: 1 } });
-  // Readers have their own callers, so that they go on while writes wait.
   world.startWorkload({
     ...LOAD,
     firstCaller: 20,
     callers: 2 * (count + 1),
     pauseMs: 40,
-    weights: { get: 1, set: 1e-9 },
+    weights: READS,
   });
   return world;
 }
@@ -231,7 +299,7 @@ function checkPrice(make: WorldMaker, seed: number): void {
   for (const [name, inject] of Object.entries(faults)) {
     const heal = inject();
     const first = measure(world, 1_000);
-    if (name === "crash") check(first.writeMs <= unleasedMs && first.aloneShare >= 0.4, name, first);
+    if (name === "crash") check(first.writeMs <= unleasedMs && first.aloneShare >= 0.7, name, first);
     else check(first.writeMs <= calm.writeMs + DELAY_MS_MAX, name, first);
     const later = measure(world, 1_000);
     check(later.writeMs <= unleasedMs, `after the ${name}`, later);
@@ -246,24 +314,29 @@ interface Figures {
   readonly failed: number;
   /** The writer's slowest call. */
   readonly writeMs: number;
+  /** Of the reads that need only a lease to be answered alone, the share that found one. */
   readonly aloneShare: number;
 }
 
 /** Runs for `ms`, and then until the calls of that time have ended. */
 function measure(world: World, ms: number): Figures {
-  const reads = (): readonly number[] =>
-    (["local", "confirmed", "quorum"] as const).map((path) =>
-      world.statuses.reduce((sum, { paths }) => sum + paths!.reads[path], 0),
+  const reads = (): readonly [local: number, unleased: number] =>
+    world.statuses.reduce<[number, number]>(
+      ([local, unleased], { paths }) => [
+        local + paths!.reads.local,
+        unleased + paths!.readObstacles.peerUnreachable,
+      ],
+      [0, 0],
     );
   const [before, first] = [reads(), world.history.operations.length];
   world.run(ms);
-  const [local = 0, confirmed = 0, quorum = 0] = reads().map((count, index) => count - before[index]!);
+  const [local = 0, unleased = 0] = reads().map((count, index) => count - before[index]!);
   const calls = world.history.operations.slice(first);
   world.await("the calls to end", () => calls.every(({ type }) => type !== "open"), 5_000);
   const writes = calls.filter(({ host }) => host === "writer");
   return {
     failed: calls.filter(({ type }) => type !== "ok").length,
     writeMs: Math.round(Math.max(...writes.map(({ callMs, returnMs }) => returnMs - callMs))),
-    aloneShare: Math.round((100 * local) / (local + confirmed + quorum)) / 100,
+    aloneShare: Math.round((100 * local) / (local + unleased)) / 100,
   };
 }
