@@ -16,7 +16,7 @@ import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot
 import { readStopRecord, writeStopRecord } from "../disk/stop-record.ts";
 import { monotonicMs, readNow } from "../io/time/clock.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "../io/time/real-timers.ts";
-import { isMissedByItsCluster, movedFolderError } from "./links/moved-folder.ts";
+import { isMissedByItsCluster, isWriterRunning, movedFolderError } from "./links/moved-folder.ts";
 import { type KeptPlace, PlaceKeeper } from "./links/place-keeper.ts";
 import { knownAddress } from "./node-name.ts";
 import type { NodeLogger } from "./observability/logger.ts";
@@ -130,10 +130,17 @@ export class Snapshots {
   async #load(snapshot: OpenSnapshot): Promise<void> {
     const { head, file } = snapshot.reader;
     const own = knownAddress(this.#options.listen, this.#options.advertise);
-    const isCopy = mayBeBackup(
-      { ...snapshot, ...head },
-      { writer: head.node, address: own ? formatAddress(own) : "" },
-    );
+    const place = { writer: head.node, address: own ? formatAddress(own) : "" };
+    // In a container, a folder that was moved aside keeps its identity when it is mounted at the same path.
+    const mayBeReplaced =
+      snapshot.isOriginal === true &&
+      this.#options.isFounder &&
+      head.members.length > 1 &&
+      mayBeBackup(head, place);
+    const isOriginal = mayBeReplaced
+      ? !(await isWriterRunning(head, this.#credentials))
+      : snapshot.isOriginal === true;
+    const isCopy = mayBeBackup({ ...head, isOriginal }, place);
     if (isCopy && head.members.length > 1) {
       if (this.#options.isFounderByDefault && (await isMissedByItsCluster(head, this.#credentials))) {
         await snapshot.reader.close();
@@ -147,7 +154,7 @@ export class Snapshots {
         "the snapshot was written under another name: keys may move, and a full cache evicts some",
       );
     const keeper = this.#keepPlace({ clusterId: head.genesisId, members: isCopy ? [] : head.members });
-    await this.#restored.load(snapshot).finally(() => keeper.stop());
+    await this.#restored.load({ ...snapshot, isOriginal }).finally(() => keeper.stop());
   }
 
   #keepPlace({ clusterId, members }: NonNullable<NodeCore["lineage"]>): PlaceKeeper {

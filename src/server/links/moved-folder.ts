@@ -31,6 +31,17 @@ export async function isMissedByItsCluster(head: SnapshotHead, credentials: Secr
   );
 }
 
+/** Whether the node that wrote the snapshot answers at its address, as after a restore that moved this folder aside. */
+export async function isWriterRunning(head: SnapshotHead, credentials: Secrets): Promise<boolean> {
+  const address = head.members.find(({ id }) => id === head.node)?.address ?? "";
+  const topology = await topologyAt(address, head, credentials).catch(() => undefined);
+  return (
+    topology?.members.some(
+      (member) => member.id === head.node && member.address === address && member.liveness === "alive",
+    ) === true
+  );
+}
+
 export function movedFolderError(path: string, { node, members }: SnapshotHead): CacheError {
   const seeds = members.flatMap(({ id, address }) => (id === node ? [] : [address])).slice(0, 3);
   const advice = `set join to ${seeds.join(",")} to return to it, or bootstrap to try a backup apart from it`;

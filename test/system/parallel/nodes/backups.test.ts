@@ -124,3 +124,14 @@ test("startNode resolves in the running cluster when a member restarts without j
   expect(node.status().genesisId).toBe(live[1]!.status().genesisId);
   expect(await valuesAt(node)).toEqual(["today"]);
 });
+
+test("startNode stays apart from the cluster when its folder is the original, but the folder's writer runs", async () => {
+  const [own, listen] = [join(root, "data", "n0"), new URL(live[0]!.url).host];
+  await live[0]!.stop();
+  const successor = await start({ name: "n0", listen, join: new URL(live[1]!.url).host });
+  await untilSafe(live.with(0, successor));
+
+  const trial = await start({ name: "trial", data: own });
+
+  expect(trial.status().genesisId).not.toBe(live[1]!.status().genesisId);
+});
