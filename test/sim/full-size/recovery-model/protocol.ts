@@ -98,10 +98,8 @@ export function found(state: State, node: Node): void {
     );
     each.isOnProbation = false;
   }
-  // Exceptions of the manual: a restart of all nodes forgets the locks, and periodic snapshots can be behind.
-  const isPeriodic = nodes.some(({ loaded }) => loaded !== undefined && loaded.stop === undefined);
-  if (isPeriodic) state.written = 0;
-  if (isPeriodic || (snapshot === undefined && haveAllAnswered)) state.isLockHeld = false;
+  // An exception of the manual: a restart of all nodes without snapshots forgets the locks.
+  if (snapshot === undefined && haveAllAnswered) state.isLockHeld = false;
 }
 
 /** Moves all nodes of `loser` to `winner`. Returns whether the winner had to empty the slot. */
@@ -131,6 +129,10 @@ export function stop(state: State, node: Node, rules: Rules): void {
 }
 
 export function crash(node: Node): void {
+  const { copy, disk } = node;
+  // The journal turns a change since the snapshot into a miss.
+  if (node.isActive && disk !== undefined && copy?.version !== disk.copy?.version)
+    node.disk = { ...disk, copy: copy && { version: copy.version, value: 0, lock: "withheld" } };
   Object.assign(node, newNode(node.index, node.machine), { isUp: false, disk: node.disk });
 }
 

@@ -10,7 +10,7 @@ import { SeedAnswers } from "../../../../src/core/recovery/seed-answers.ts";
 import { SeedListing } from "../../../../src/core/recovery/seed-listing.ts";
 import { canOthersGoOn, canVouch, isSnapshotTrusted } from "../../../../src/core/replica/copy-trust-rules.ts";
 import type { DiscoveryResult, ListedAddress } from "../../../../src/core/state-machine.ts";
-import { canReach, type Group, listedMachines, type Node, type State } from "./state.ts";
+import { canReach, type Group, listedMachines, type Node, replicasOf, type State } from "./state.ts";
 
 export interface Rules {
   mayRecover(group: Group): boolean;
@@ -43,7 +43,11 @@ export const CURRENT: Rules = {
     const snapshots = nodes.filter(
       ({ loaded }) => loaded?.copy !== undefined && isSnapshotTrusted(loaded.stop, isRestoring),
     );
-    return canVouch({ trusted: holders.length + snapshots.length, replicas }, isRestoring);
+    const isAnyFinal = holders.length > 0 || snapshots.some(({ loaded }) => loaded?.stop === "clean");
+    // A restarted cluster begins with the snapshots' ring.
+    const former = isRestoring ? snapshots.map(({ loaded }) => replicasOf(loaded!.view).length) : [];
+    const copies = { trusted: holders.length + snapshots.length, replicas: Math.max(replicas, ...former) };
+    return canVouch(copies, isRestoring && isAnyFinal);
   },
   asksSeeds: true,
 };

@@ -66,12 +66,12 @@ test.each([
     only: /^(start|crash|evict)/,
   },
   {
-    incident: "the majority restarts from old snapshots",
+    incident: "only the node that crashed first restarts with its snapshot",
     violation: "an old value is read",
     size: 3,
     seeds: "list",
-    depth: 6,
-    only: /^(partition|delete|crash|heal|restart .* with )/,
+    depth: 8,
+    only: /^(delete|crash|found|restart (C with its|[AB] without))/,
   },
 ] as const)(
   "search finds that $violation with the hasty rules only, when $incident",
