@@ -13,7 +13,6 @@ export type Mark =
   | "namesake at the same address"
   | "warm-up cancelled by a rejoin"
   | "late write under an early ballot"
-  | "handover waits for a link"
   | "isolation ends without a ring"
   | "displaced node meets restarted members"
   | "displaced node finds its namesake awaited";

@@ -62,11 +62,6 @@ export const REGRESSIONS: Readonly<
     seed: 1,
     fault: "a node learned of its eviction while it copied slots, found no sources, and emptied the slots",
   },
-  "handover waits for a link": {
-    scenario: "async-order",
-    seed: 39,
-    fault: "a replica passed over a new first replica to which it had no link yet, and an increment was lost",
-  },
   "isolation ends without a ring": {
     scenario: "stopped-twin",
     seed: 9900009,

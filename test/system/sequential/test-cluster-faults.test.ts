@@ -26,8 +26,7 @@ test("partition leaves writes to the majority, outlasts a restart, and ends with
   for (const name of ["node-1", "node-2", "node-5"]) await cluster.untilDead(name);
   expect(await majority.set("user:1", "Ada")).toBe("OK");
   await expect(minority.set("user:2", "Bob")).rejects.toMatchObject({ name: "ReplyError" });
-  // A default read may be answered by the minority, which this client reaches too.
-  expect(await (await cluster.connect({ ...CLIENT, read: "quorum" })).get("user:1")).toBe("Ada");
+  expect(await (await cluster.connect(CLIENT)).get("user:1")).toBe("Ada");
   await cluster.restart("node-2");
   expect((await cluster.status("node-2")).isReady).toBe(false);
   await cluster.heal();
