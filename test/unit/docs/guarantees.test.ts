@@ -1,6 +1,6 @@
 // Checks that every promise in the manual's tables has a test, that the test exists, and that it can fail.
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { WRITE_MODES } from "../../../src/core/messages/values.ts";
@@ -44,9 +44,14 @@ test.each([
   expect(untested).toEqual([]);
 });
 
-// sim/mutants/controls.long.test.ts checks that each mutant's scenario catches it.
+// sim/mutants/controls.long.test.ts checks that each mutant's scenario catches it. Scenarios do not run the
+// whole SDK, so its mutants are in test files of their own.
 test("Every row of the guarantees names a mutant that one of the row's scenarios must catch", () => {
   const unproven = proofs.filter((row) => {
+    const files = codesIn(row.test ?? "").filter((name) => name.endsWith("-mutants.long.test.ts"));
+    const quoted = (row.mutant ?? "").replaceAll("`", '"');
+    if (files.some((name) => readFileSync(join(ROOT, "test", name), "utf8").includes(`${quoted}:`)))
+      return false;
     const mutant = CONTROLS.find(({ name }) => `\`${name}\`` === row.mutant);
     return mutant === undefined || !codesIn(row.test ?? "").includes(mutant.scenario);
   });
