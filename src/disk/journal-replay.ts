@@ -1,10 +1,10 @@
 // Applies a journal to the store that has loaded its snapshot. Each entry that has changed since is removed.
 //
 // That is not enough for a cluster: a replica that missed a write still has the old value, and no record of
-// the change. So each changed key also gets a tombstone that is newer than the versions before the change, but
-// older than the change itself, which a later snapshot may hold. These tombstones are kept apart until the
-// snapshot counts as a copy (`core/lifecycle/snapshot-restore-state.ts`). In a running cluster, the tombstone
-// of a write that reached only this node would remove an acknowledged value.
+// the change. So each changed key also gets a tombstone that is newer than the versions before the change,
+// but older than the change itself, which a later snapshot may hold. These tombstones are kept apart until
+// the snapshot counts as a copy (`core/lifecycle/snapshot-restore-state.ts`). In a running cluster, the
+// tombstone of a write that reached only this node would remove an acknowledged value.
 
 import { slotOfKey } from "../base/hashing/hash.ts";
 import type { Slot } from "../base/ids.ts";
@@ -27,7 +27,9 @@ export class JournalReplay implements CrashChanges {
   changes = 0;
   readonly #store: Store;
 
-  /** @param tombstones An empty store. At its limit, it raises its floors in place of the oldest tombstones. */
+  /**
+   * @param tombstones An empty store. At its limit, it raises its floors in place of the oldest tombstones.
+   */
   constructor(store: Store, tombstones: Store) {
     this.#store = store;
     this.tombstones = tombstones;

@@ -1,6 +1,6 @@
 // The journal: which keys have changed since a snapshot began, so that no old value returns after a crash
-// (`journal-replay.ts`). Changes reach the operating system before any message that follows from them, and the
-// disk within a second.
+// (`journal-replay.ts`). Changes reach the operating system before any message that follows from them, and
+// the disk within a second.
 //
 // Invariants:
 // 1. A snapshot's journals are the files whose stamp is at least its own. A new file begins with each

@@ -1,7 +1,7 @@
 // A node's snapshots: the last one is loaded before the node listens, others are written periodically, when
 // an operator asks, and when the node stops. A failed snapshot never stops a node from serving: it shows in
-// the log, status and metrics, and the next one runs on schedule. Between snapshots, a journal records which keys
-// change (`disk/journal.ts`).
+// the log, status and metrics, and the next one runs on schedule. Between snapshots, a journal records which
+// keys change (`disk/journal.ts`).
 
 import { rm } from "node:fs/promises";
 import { formatAddress } from "../base/connection/address.ts";

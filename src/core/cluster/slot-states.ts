@@ -51,7 +51,10 @@ export class SlotStates {
   readonly #heldSinceMs = new Float64Array(SLOT_COUNT).fill(Number.POSITIVE_INFINITY);
   /** Slots that this node gained in a ring change, as opposed to slots that it refills after a restart. */
   readonly #gained = new Uint8Array(SLOT_COUNT);
-  /** When this node last coordinated or stored a write or clear of each slot; `undefined` before the first write. */
+  /**
+   * When this node last coordinated or stored a write or clear of each slot; `undefined` before the first
+   * write.
+   */
   #writtenMs: Float64Array | undefined;
   #warmingCount = 0;
   #repairCount = 0;

@@ -1,9 +1,9 @@
 // Cluster bootstrap: which cluster this node belongs to. A node without seeds founds a cluster at startup,
-// but serves only once the members of a running one have had the time to dial it. A node with seeds learns the
-// cluster ID from the first member that it meets. If seed discovery finds no cluster, the nodes
-// elect a founder (membership/bootstrap-election.ts).
-// The cluster ID keeps clusters of the same name apart. It changes only when the node abandons
-// a cluster that has died, lost its majority or given way to another (`recovery/`).
+// but serves only once the members of a running one have had the time to dial it. A node with seeds learns
+// the cluster ID from the first member that it meets. If seed discovery finds no cluster, the nodes elect a
+// founder (membership/bootstrap-election.ts). The cluster ID keeps clusters of the same name apart. It
+// changes only when the node abandons a cluster that has died, lost its majority or given way to another
+// (`recovery/`).
 
 import { isUnknownAddress } from "../../base/connection/address.ts";
 import { isRestarted, successorId } from "../../base/connection/cluster-id.ts";

@@ -9,8 +9,9 @@
 // until it has been compared with enough other replicas (repair/replica-warm-up.ts). Anti-entropy later
 // compares the slot with the remaining replicas.
 //
-// After a crash, the journal has removed the changed entries. Its tombstones are stored only when a slot counts
-// as a copy, and then outdate the values of replicas that missed those changes (`disk/journal-replay.ts`).
+// After a crash, the journal has removed the changed entries. Its tombstones are stored only when a slot
+// counts as a copy, and then outdate the values of replicas that missed those changes
+// (`disk/journal-replay.ts`).
 //
 // A snapshot that may be a backup keeps its members' places, but not their addresses. A node that dialled
 // them would merge with the original cluster, and take the names of its members.

@@ -1,4 +1,5 @@
-// What a store reports so that, after a crash, its last snapshot can be cleaned of old values (`disk/journal.ts`).
+// What a store reports so that, after a crash, its last snapshot can be cleaned of old values
+// (`disk/journal.ts`).
 
 import type { Slot } from "../../base/ids.ts";
 import type { Entry } from "../messages/values.ts";

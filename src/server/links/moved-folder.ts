@@ -1,6 +1,6 @@
 // Tells a member that has moved from a backup that is being tried out. Both start at a new address, from a
-// folder that looks like a copy. But a backup's writer still runs, or its cluster does not. The node asks as a
-// client, which changes nothing in that cluster.
+// folder that looks like a copy. But a backup's writer still runs, or its cluster does not. The node asks as
+// a client, which changes nothing in that cluster.
 
 import { familyOf } from "../../base/connection/cluster-id.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -31,7 +31,10 @@ export async function isMissedByItsCluster(head: SnapshotHead, credentials: Secr
   );
 }
 
-/** Whether the node that wrote the snapshot answers at its address, as after a restore that moved this folder aside. */
+/**
+ * Whether the node that wrote the snapshot answers at its address, as after a restore that moved this folder
+ * aside.
+ */
 export async function isWriterRunning(head: SnapshotHead, credentials: Secrets): Promise<boolean> {
   const address = head.members.find(({ id }) => id === head.node)?.address ?? "";
   const topology = await topologyAt(address, head, credentials).catch(() => undefined);

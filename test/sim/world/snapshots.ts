@@ -75,7 +75,9 @@ export class SnapshotWriting {
   }
 }
 
-/** Puts the entries of a file into an empty store. `newStore` creates the store of the journal's tombstones. */
+/**
+ * Puts the entries of a file into an empty store. `newStore` creates the store of the journal's tombstones.
+ */
 export function load(file: Snapshot, store: Store, loadedMs: number, newStore: () => Store): WarmStart {
   const { warm, stop, journal } = file;
   const loader = new SlotLoader(store, { writtenMs: file.wallMs, loadedMs });
