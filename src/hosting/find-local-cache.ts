@@ -1,7 +1,7 @@
 // Finds the local caches of the application in the working directory, for the command line. It does not
 // attach, so a command neither starts the cache nor keeps it alive.
 
-import { unlessMissing } from "../local/node-scan.ts";
+import { unlessMissing } from "../io/os/os-process.ts";
 import { applicationOf } from "./channel/application-identity.ts";
 import { mayShare, topicsOf } from "./channel/environments.ts";
 import type { HostChannel } from "./channel/host-channel.ts";

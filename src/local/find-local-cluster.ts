@@ -3,8 +3,8 @@
 
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { processState } from "../io/os/os-process.ts";
-import { flagOf, type ScannedNode, scanNodes, unlessMissing } from "./node-scan.ts";
+import { processState, unlessMissing } from "../io/os/os-process.ts";
+import { flagOf, type ScannedNode, scanNodes } from "./node-scan.ts";
 import { orphansOf } from "./orphans.ts";
 import { addressOf, livingNodes, STATE_DIRECTORY, StateDirectory } from "./state-directory.ts";
 

@@ -4,7 +4,7 @@
 
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { compareNames } from "../base/text/name-order.ts";
-import { identifyProcess, type ProcessIdentity } from "../io/os/os-process.ts";
+import { identifyProcess, type ProcessIdentity, unlessMissing } from "../io/os/os-process.ts";
 
 const LOG_FILE = /^(.+)\/logs\/(node-\d+)\.log(?: \(deleted\))?$/s;
 
@@ -42,13 +42,4 @@ function nodeWith(pid: string): ScannedNode | undefined {
   const [address, identity] = [flagOf({ words }, "--listen"), identifyProcess(Number(pid))];
   if (!isOwn || !isNear || !words.join(" ").includes(` node --name ${name} `)) return undefined;
   return address && identity ? { name, address, stateDirectory, process: identity, words } : undefined;
-}
-
-/** Returns `undefined` if `read` throws: a file or process may be gone, or another user's. */
-export function unlessMissing<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

@@ -4,8 +4,8 @@
 
 import { createHash, randomUUID } from "node:crypto";
 import type { Cache, CacheError, Ttl } from "../../index.ts";
-import type { QueryExpiry } from "../drizzle.ts";
 import { addressOf } from "./drizzle-address.ts";
+import type { QueryExpiry } from "./drizzle-expiry.ts";
 import { decodeResult, encodeResult } from "./drizzle-results.ts";
 import { failureReporter } from "./failure-reporter.ts";
 import { tagOf } from "./long-key-hashing.ts";

@@ -3,7 +3,7 @@
 // 1. A write invalidates its tables after it has ended, or after its transaction has, whatever the outcome.
 // 2. A query that overlaps a transaction of its connection neither reads the cache nor is stored.
 
-import type { QueryExpiry } from "../drizzle.ts";
+import type { QueryExpiry } from "./drizzle-expiry.ts";
 import type { CachedQueries } from "./drizzle-queries.ts";
 
 const BEGIN = /^\s*(begin|start\s+transaction)\b[^;]*;?\s*$/i;

@@ -23,3 +23,12 @@ export function adviceForProgram(reason: string): string {
 export function adviceForCommand(message: string): string {
   return message.replaceAll(PROGRAM_SECRET_ADVICE, COMMAND_SECRET_ADVICE).replace(START_ADVICE, "");
 }
+
+/** The refusal of a node or client that is older than the previous release. */
+export function tooOld(name: string, role: "client" | "node"): string {
+  const remedy =
+    role === "client"
+      ? "Upgrade its package to 0.10.0 or later"
+      : "Upgrade through 0.10.0, or stop all nodes and start this release from their snapshots. For a background node, stop its application for 10 s";
+  return `Refusing ${name}, which runs Ringhold 0.9.0 or older. ${remedy}`;
+}

@@ -11,11 +11,11 @@
 // wrong when it ran alone. Later writes of that key get still higher stamps, which do not advance the clock.
 
 import { RecentMap } from "../../base/structures/recent-map.ts";
+import { STAMPS_PER_MS } from "../messages/special-values.ts";
 import type { VersionLane } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 
 const EPOCH_MS = 1_735_689_600_000; // 2025-01-01T00:00:00Z
-export const STAMPS_PER_MS = 4_096;
 
 /** The lowest hybrid clock stamp (version number) within the given wall-clock millisecond. */
 export function stampOf(wallMs: number): number {

@@ -10,10 +10,11 @@
 // Rejected: resolving ties at the replicas, of which none may have seen both writes when the condition comes.
 
 import type { Slot } from "../../base/ids.ts";
+import { STAMPS_PER_MS } from "../messages/special-values.ts";
 import type { VersionLane } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import { type HybridClock, STAMPS_PER_MS } from "./hybrid-clock.ts";
+import type { HybridClock } from "./hybrid-clock.ts";
 
 const BLOCK_STAMPS = 128;
 /**

@@ -54,3 +54,6 @@ export const REFUSED = Object.freeze({
   /** The write cannot take the fast path. */
   needsCoordinator: TRY_AGAIN,
 });
+
+/** The number of versions in each millisecond (`cluster/hybrid-clock.ts`). */
+export const STAMPS_PER_MS = 4_096;

@@ -7,6 +7,7 @@
 import type { Slot } from "../../base/ids.ts";
 import { stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Entry } from "../messages/values.ts";
+import { isForgettingVersion } from "../shared/cleared-entries.ts";
 import { isLock, LOCK_KEPT_MS } from "../shared/entry-metadata.ts";
 import type { Store } from "../store/store.ts";
 
@@ -17,18 +18,6 @@ import type { Store } from "../store/store.ts";
  */
 export function forgettingVersion(wallMs: number): number {
   return stampOf(wallMs + 1) - 1;
-}
-
-export function isForgettingVersion(version: number): boolean {
-  return version === forgettingVersion(wallMsOf(version));
-}
-
-/**
- * Whether a clear up to the version `cleared` removes the entry. A client's clear spares locks, whose holders
- * would keep running. For a lock it acts only as a floor, because it drops the tombstones of releases.
- */
-export function isClearedBy(entry: Pick<Entry, "format" | "value" | "version">, cleared: number): boolean {
-  return entry.version <= cleared && (!isLock(entry) || isForgettingVersion(cleared));
 }
 
 /** Empties a slot that may be stale after a lost majority: removes its entries up to `version`. */

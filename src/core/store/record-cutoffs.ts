@@ -1,7 +1,7 @@
 // Decides whether an invalidation rule, or the clear of its slot, covers an entry or a stored record.
 
 import type { Content, Entry } from "../messages/values.ts";
-import { isClearedBy } from "../replica/clear-after-majority-loss.ts";
+import { isClearedBy } from "../shared/cleared-entries.ts";
 import { dataVersionOf, isLock } from "../shared/entry-metadata.ts";
 import { isPrepared } from "./entry.ts";
 import { InvalidationTable } from "./invalidation-table.ts";

@@ -22,7 +22,7 @@ import { type OpenCollection, wholeValueOf } from "../collections/open-collectio
 import { OUTLINE } from "../collections/selection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { isClearedBy, isForgettingVersion } from "../replica/clear-after-majority-loss.ts";
+import { isClearedBy, isForgettingVersion } from "../shared/cleared-entries.ts";
 import {
   bareValue,
   isEvictedLast,

@@ -68,3 +68,12 @@ export function residentBytesOf(pid: number): number {
     return 0;
   }
 }
+
+/** Returns `undefined` if `read` throws: a file or process may be gone, or another user's. */
+export function unlessMissing<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

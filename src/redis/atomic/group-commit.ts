@@ -9,10 +9,10 @@ import { sleep } from "../../io/time/real-timers.ts";
 import type { Context } from "../calls/command-context.ts";
 import { ABANDONED, GuardedKeyspace, isAbandoned, withoutGuard } from "../failover/guarded-keyspace.ts";
 import { asMaybeApplied } from "../keyspace/fan-out.ts";
+import { release, reserve } from "../keyspace/key-reservations.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
 import { GroupDelete } from "./group-delete.ts";
-import { release, reserve } from "./key-reservations.ts";
 import { type AtomicRun, attempt, type Outcome } from "./optimistic-commit.ts";
 
 /** Maximum attempts to commit a transaction or script that keeps conflicting with other writes. */

@@ -5,10 +5,10 @@
 import { Collection } from "../../core/collections/collection.ts";
 import { compareBytes } from "../../core/collections/collection-format.ts";
 import { askAll, failureOf } from "../keyspace/fan-out.ts";
+import { release, reserve } from "../keyspace/key-reservations.ts";
 import type { PendingWrite } from "../keyspace/transaction-view.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 import { type CommitPorts, type Committed, commitWrites, type Item, itemOf } from "./commit-writes.ts";
-import { release, reserve } from "./key-reservations.ts";
 
 /** A round fails only if it outlasts its reservation. After this many, the script runs again. */
 const ROUNDS_MAX = 8;

@@ -3,13 +3,13 @@
 import type { NodeStatus } from "../../core/status.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { Access } from "../../io/links/link.ts";
-import type { ReadReservations } from "../atomic/read-reservations.ts";
 import type { Tracker } from "../caching/tracking.ts";
 import type { ClusterMap } from "../failover/cluster-map.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import type { EditQueue } from "../keyspace/edit-queue.ts";
 import type { KeyScan } from "../keyspace/key-scan.ts";
 import type { CoreKeyspace } from "../keyspace/keyspace.ts";
+import type { ReadReservations } from "../keyspace/read-reservations.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { KeyspaceNotifications } from "../pub-sub/keyspace-notifications.ts";
 import type { PubSub } from "../pub-sub/pub-sub.ts";

@@ -3,7 +3,7 @@
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { wallMsOf } from "../../../src/core/cluster/hybrid-clock.ts";
-import { isForgettingVersion } from "../../../src/core/replica/clear-after-majority-loss.ts";
+import { isForgettingVersion } from "../../../src/core/shared/cleared-entries.ts";
 import { loadKeys, readLoadedKeys } from "../callers/load.ts";
 import { describeRecorded } from "../checkers/history.ts";
 import { finish } from "../checkers/judge.ts";

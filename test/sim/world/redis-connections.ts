@@ -10,7 +10,6 @@ import { decide } from "../../../src/core/replica/compute-write-effect.ts";
 import { attributesOf } from "../../../src/core/shared/entry-attributes.ts";
 import { bareValue } from "../../../src/core/shared/entry-metadata.ts";
 import { RoundRobinScheduler } from "../../../src/io/flow-control/round-robin-scheduler.ts";
-import { ReadReservations } from "../../../src/redis/atomic/read-reservations.ts";
 import { newCounters } from "../../../src/redis/calls/command-context.ts";
 import { CommandStatistics } from "../../../src/redis/calls/command-statistics.ts";
 import { newCommandFinder } from "../../../src/redis/commands/command-registry.ts";
@@ -20,6 +19,7 @@ import { ReconnectPolicy } from "../../../src/redis/failover/reconnect-policy.ts
 import { StallCheck } from "../../../src/redis/failover/stall-check.ts";
 import { EditQueue } from "../../../src/redis/keyspace/edit-queue.ts";
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "../../../src/redis/keyspace/keyspace.ts";
+import { ReadReservations } from "../../../src/redis/keyspace/read-reservations.ts";
 import { BatchPolicy } from "../../../src/redis/pipelining/ordered-writes.ts";
 import { localFailure } from "../../../src/redis/protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "../../../src/redis/protocol/values.ts";

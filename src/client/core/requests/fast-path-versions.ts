@@ -2,7 +2,8 @@
 // has only a few numbers in each millisecond, so versions rise for each key, and not from one key to the
 // next.
 
-import { firstInLane, STAMPS_PER_MS, stampOf, wallMsOf } from "../../../core/cluster/hybrid-clock.ts";
+import { firstInLane, stampOf, wallMsOf } from "../../../core/cluster/hybrid-clock.ts";
+import { STAMPS_PER_MS } from "../../../core/messages/special-values.ts";
 import type { VersionLane } from "../../../core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../../core/options.ts";
 

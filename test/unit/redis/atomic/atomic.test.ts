@@ -7,11 +7,11 @@ import type { Change, TransactionItem } from "../../../../src/core/messages/valu
 import { decide } from "../../../../src/core/replica/compute-write-effect.ts";
 import { runAtomically } from "../../../../src/redis/atomic/group-commit.ts";
 import type { AtomicRun } from "../../../../src/redis/atomic/optimistic-commit.ts";
-import { ReadReservations } from "../../../../src/redis/atomic/read-reservations.ts";
 import type { Context } from "../../../../src/redis/calls/command-context.ts";
 import { EditQueue } from "../../../../src/redis/keyspace/edit-queue.ts";
 import { ask } from "../../../../src/redis/keyspace/fan-out.ts";
 import type { Keyspace, Waiter } from "../../../../src/redis/keyspace/keyspace.ts";
+import { ReadReservations } from "../../../../src/redis/keyspace/read-reservations.ts";
 import { KeyView } from "../../../../src/redis/keyspace/transaction-view.ts";
 
 const NOW_MS = 1_000_000;

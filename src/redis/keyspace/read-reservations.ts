@@ -7,8 +7,8 @@
 import { READ_RESERVATION_MS } from "../../core/messages/special-values.ts";
 import { RESERVATION_MS_MAX } from "../../core/write/key-queues.ts";
 import { monotonicMs } from "../../io/time/clock.ts";
-import type { Keyspace } from "../keyspace/keyspace.ts";
 import { RESERVED_KEYS_MAX, release } from "./key-reservations.ts";
+import type { Keyspace } from "./keyspace.ts";
 
 interface Reservation {
   /** When it ends by itself; `Infinity` until it is granted. */

@@ -6,8 +6,8 @@
 
 import { CANCEL_RESERVATION_MS } from "../../core/messages/special-values.ts";
 import { RESERVATION_MS_MAX } from "../../core/write/key-queues.ts";
-import { ask } from "../keyspace/fan-out.ts";
-import type { Keyspace } from "../keyspace/keyspace.ts";
+import { ask } from "./fan-out.ts";
+import type { Keyspace } from "./keyspace.ts";
 
 /** Maximum keys reserved for one commit. With more, the first reservation could expire before the commit. */
 export const RESERVED_KEYS_MAX = 8;
