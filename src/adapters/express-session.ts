@@ -14,6 +14,8 @@ import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 /** Attempts of `compareAndSet`, after which it fails. Each retry means that another request has saved. */
 const ATTEMPTS_MAX = 100;
 const DAY_SECONDS = 86_400;
+/** Outlasts any browser's cookie. The cache would refuse the TTL of `maxAge: Date.now() + x` as a timestamp. */
+const COOKIE_MS_MAX = 3_650 * DAY_SECONDS * SECONDS;
 
 export interface RingholdStoreOptions {
   readonly cache: Cache;
@@ -249,7 +251,7 @@ export class RingholdStore extends Store {
     if (typeof this.#ttl === "function") return this.#ttl(session) * SECONDS;
     const { expires } = session.cookie ?? {};
     if (expires === undefined || expires === null) return this.#ttl;
-    return Math.max(0, new Date(expires).getTime() - Date.now());
+    return Math.min(COOKIE_MS_MAX, Math.max(0, new Date(expires).getTime() - Date.now()));
   }
 }
 

@@ -419,3 +419,13 @@ describe("RingholdStore", () => {
     await expect(promisify(broken.get.bind(broken))("x")).rejects.toMatchObject({ code: "ERR_CLOSED" });
   });
 });
+
+test("set and touch keep a session whose cookie has a timestamp as its maxAge", async () => {
+  const store = await newStore({ touchAfter: 0 });
+  const data = { cookie: new session.Cookie({ maxAge: Date.now() + 86_400_000 }), user: "ada" };
+
+  await store.set("timestamp", data);
+
+  expect(await store.touch("timestamp", data)).toBe(true);
+  expect(await store.get("timestamp")).toMatchObject({ user: "ada" });
+});
