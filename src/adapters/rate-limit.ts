@@ -5,8 +5,8 @@
 
 import { CacheError } from "../base/errors.ts";
 import type { Cache } from "../index.ts";
-import { type CreationSite, creationSite } from "./internal/creation-site.ts";
-import { limiterNumber } from "./internal/default-prefixes.ts";
+import { creationSite } from "./internal/creation-site.ts";
+import { type LimiterSite, limiterNumber } from "./internal/default-prefixes.ts";
 import { failureReporter, rethrowingReporter } from "./internal/failure-reporter.ts";
 import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
 import type { Window } from "./internal/flood-guard.ts";
@@ -80,9 +80,13 @@ export class RateLimitStore {
   /** @throws {CacheError} ERR_INVALID_OPTION when another limiter has this store */
   init({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }: ExpressLimitOptions): void {
     const given = this.#givenPrefix;
-    const id = given === undefined ? creationSite(this.init).id : `${windowMs}`;
-    this.#owner ??= id;
-    if (this.#owner !== id) {
+    // With a prefix, the window identifies a limiter.
+    const site =
+      given === undefined
+        ? creationSite(this.init)
+        : { place: `${windowMs}`, id: `${windowMs}`, batch: this };
+    this.#owner ??= site.id;
+    if (this.#owner !== site.id) {
       const message = "Cannot use one RateLimitStore for two rate limiters: create one for each";
       this.#refusal = new CacheError("ERR_INVALID_OPTION", message);
       rethrowingReporter(this.#cache)(this.#refusal);
@@ -92,10 +96,10 @@ export class RateLimitStore {
     this.#limit = typeof limit === "number" && limit > 0 && !mayFall ? limit : NO_LIMIT;
     this.#windowMs = windowMs;
     if (given === undefined)
-      this.#prefix = `${ownPrefix(this.#cache, EXPRESS_PREFIX, { id, windowMs, limit })}:`;
+      this.#prefix = `${ownPrefix(this.#cache, EXPRESS_PREFIX, { site, windowMs, limit })}:`;
     else
       this.#prefix =
-        limiterNumber(this.#cache, { prefix: given, id }) === 0 ? given : `${given}${windowMs}ms:`;
+        limiterNumber(this.#cache, { ...site, prefix: given }) === 0 ? given : `${given}${windowMs}ms:`;
     this.#counters = new Counters(this.#cache.view(this.#prefix));
   }
 
@@ -125,16 +129,17 @@ export class RateLimitStore {
   }
 }
 
-interface UnnamedLimiter extends Pick<CreationSite, "id"> {
+interface UnnamedLimiter {
+  readonly site: LimiterSite;
   readonly windowMs: unknown;
   readonly limit: unknown;
 }
 
 /** Returns the prefix of a limiter that was given none. It has no trailing colon. */
-function ownPrefix(cache: Cache, start: string, { id, windowMs, limit }: UnnamedLimiter): string {
+function ownPrefix(cache: Cache, start: string, { site, windowMs, limit }: UnnamedLimiter): string {
   const settings = [windowMs, limit].map((one) => (typeof one === "function" ? "dynamic" : one));
   const prefix = `${start}${settings.join(":")}:`;
-  return prefix + limiterNumber(cache, { prefix, id });
+  return prefix + limiterNumber(cache, { ...site, prefix });
 }
 
 function infoOf({ count, endsAt }: Window): RateLimitInfo {
@@ -182,8 +187,9 @@ export function fastifyStore(
   let registrations = 0;
   return class extends FastifyStore {
     constructor(options: FastifyLimitOptions) {
+      const number = registrations++;
       const limiter = {
-        id: `${site.id}#${registrations++}`,
+        site: { ...site, place: `${site.place}#${number}`, id: `${site.id}#${number}` },
         windowMs: options.timeWindow,
         limit: options.max,
       };
@@ -227,7 +233,7 @@ class FastifyStore {
     if (url !== undefined)
       return new FastifyStore(this.#cache, options, `${this.#prefix}${String(method)}${url}-`);
     // The limiters of `fastify.rateLimit(options)` and `createRateLimit(options)` have no route.
-    const limiter = { id: creationSite(this.child).id, windowMs: options.timeWindow, limit: options.max };
+    const limiter = { site: creationSite(this.child), windowMs: options.timeWindow, limit: options.max };
     return new FastifyStore(this.#cache, options, `${ownPrefix(this.#cache, this.#prefix, limiter)}:`);
   }
 
@@ -300,9 +306,8 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
       const cache = options.storeClient as Cache;
       this.#counters = new Counters(cache);
       if ("keyPrefix" in options && options.keyPrefix !== undefined) return;
-      const { id } = creationSite(RateLimiterRinghold);
       this.keyPrefix = ownPrefix(cache, FLEXIBLE_PREFIX, {
-        id,
+        site: creationSite(RateLimiterRinghold),
         windowMs: this.duration * 1000,
         limit: this.points,
       });

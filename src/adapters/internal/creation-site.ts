@@ -10,7 +10,9 @@ const COPIED_MODULE = /[/\\]\.next[/\\]|webpack-internal:/;
 const RECENT: { batch?: Map<string, number> | undefined } = {};
 
 export interface CreationSite {
-  /** Equal for the same adapter of an unchanged program. Each turn of a loop has its own. */
+  /** Equal for the same adapter of an unchanged program. */
+  readonly place: string;
+  /** Like `place`, but each turn of a loop has its own. */
   readonly id: string;
   /** The file of the creating call, which an edit does not change; "" if it is unknown. */
   readonly file: string;
@@ -26,11 +28,11 @@ export function creationSite(callee: NewableFunction | CallableFunction): Creati
   if (RECENT.batch === undefined) queueMicrotask(() => (RECENT.batch = undefined));
   RECENT.batch ??= new Map();
   const { batch } = RECENT;
-  if (frames.some((frame) => COPIED_MODULE.test(frame))) return { id: "", file: "", batch };
+  if (frames.some((frame) => COPIED_MODULE.test(frame))) return { place: "", id: "", file: "", batch };
   const place = frames.join();
   const turn = batch.get(place) ?? 0;
   batch.set(place, turn + 1);
-  return { id: `${place}#${turn}`, file: frames[0]?.replace(/(:\d+)+$/, "") ?? "", batch };
+  return { place, id: `${place}#${turn}`, file: frames[0]?.replace(/(:\d+)+$/, "") ?? "", batch };
 }
 
 /** Returns `FILE:LINE:COLUMN` of the application's innermost frames, up to the loader or an event. */

@@ -15,16 +15,23 @@ const LIMITERS = new WeakMap<Cache, Limiter[]>();
 /** For each cache and adapter, the store that has the default prefix. */
 const OWNERS = new WeakMap<Cache, Map<string, CreationSite>>();
 
-interface Limiter {
+export type LimiterSite = Omit<CreationSite, "file">;
+
+interface Limiter extends LimiterSite {
   readonly prefix: string;
-  readonly id: string;
 }
 
-/** Returns how many other limiters asked for this prefix before this one first did. */
+/**
+ * Returns how many other limiters asked for this prefix before this one first did. Only the first batch of a
+ * place counts as a loop: concurrent requests that each create their limiter look like one too, and a counter
+ * for each would lift the limit.
+ */
 export function limiterNumber(cache: Cache, limiter: Limiter): number {
   const all = LIMITERS.get(cache) ?? [];
   const rivals = all.filter(({ prefix }) => prefix === limiter.prefix);
-  const number = rivals.findIndex(({ id }) => id === limiter.id);
+  const number = rivals.findIndex(
+    ({ place, id, batch }) => id === limiter.id || (place === limiter.place && batch !== limiter.batch),
+  );
   if (number >= 0) return number;
   if (all.length < LIMITERS_MAX) LIMITERS.set(cache, [...all, limiter]);
   return rivals.length;

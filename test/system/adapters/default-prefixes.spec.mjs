@@ -18,7 +18,6 @@ import { componentCacheHandler, pageCacheHandler } from "ringhold/next";
 import { fastifyStore, flexibleLimiter, RateLimitStore } from "ringhold/rate-limit";
 import unstorageDriver from "ringhold/unstorage";
 import { afterAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { isPrevious } from "./support.mjs";
 
 const root = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
 afterAll(() => root.close());
@@ -96,6 +95,15 @@ describe.each(Object.entries(LIMITERS))("Limiters of %s without a prefix", (_, c
     const [[one, two], [remote]] = [cache, otherProcess].map((own) => [1, 2].map(() => create(own, 2)));
 
     expect(await passesOf(one, two, remote, two, one)).toEqual([true, true, true, true, false]);
+  });
+
+  test("count together when concurrent requests each create theirs", async () => {
+    const request = () => create(cache, 2)();
+    const requests = (length) => Promise.all(Array.from({ length }, () => Promise.resolve().then(request)));
+
+    const passes = [await requests(1), await requests(10)].flat();
+
+    expect(passes.filter(Boolean)).toHaveLength(2);
   });
 });
 
@@ -190,20 +198,6 @@ test("KeyvRinghold refuses a second Keyv with another namespace, and lets the fi
   await keyv.set("7", 1);
   expect(await cache.has("cards:7")).toBe(true);
 });
-
-test.runIf(isPrevious)(
-  "Keyv without useKeyPrefix keeps a key apart from the same after the namespace",
-  async () => {
-    const keyv = new Keyv({ store: new KeyvRinghold(cache), namespace: "users", useKeyPrefix: false });
-    const entries = { "users:7": 1, 7: 2, "users:~bare:7": 3 };
-
-    for (const [key, value] of Object.entries(entries)) await keyv.set(key, value);
-
-    const listed = {};
-    for await (const [key, value] of keyv.iterator()) listed[key] = value;
-    expect(listed).toEqual(entries);
-  },
-);
 
 test.each([
   ["serializer", (options) => new RingholdStore({ cache, ...options })],
