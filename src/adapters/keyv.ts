@@ -22,8 +22,6 @@ import { libraryTtl, MILLISECONDS } from "./internal/ttl.ts";
 /** Concurrency limit for the per-key calls of `hasMany` and `deleteMany`. Each call has its own timeout. */
 const CALLS_MAX = 100;
 const NAMESPACE_DEFAULT = "keyv";
-/** Follows the namespace if Keyv 5 has not added that itself. Or "7" and "users:7" would be one key. */
-const UNPREFIXED = "~bare:";
 
 /** One entry of `setMany`. */
 export interface KeyvRingholdEntry {
@@ -143,14 +141,7 @@ export class KeyvRinghold extends EventEmitter {
   async *iterator<Value>(): AsyncGenerator<[key: string, value: Value], void> {
     const prefix = this.#prefix();
     for await (const [key, value] of this.#store.entries<Value>(prefix)) {
-      if (this.#isKeyv6) yield [key.slice(prefix.length), value];
-      else
-        yield [
-          prefix !== "" && key.startsWith(prefix + UNPREFIXED)
-            ? key.slice((prefix + UNPREFIXED).length)
-            : key,
-          value,
-        ];
+      yield [this.#isKeyv6 ? key.slice(prefix.length) : key, value];
     }
   }
 
@@ -175,11 +166,9 @@ export class KeyvRinghold extends EventEmitter {
 
   #fullKey(key: string): string {
     const prefix = this.#prefix();
-    if (this.#isKeyv6 || prefix === "") return prefix + key;
-    // Keyv 5 has already prefixed the key with the namespace, unless its `useKeyPrefix` is off.
-    return key.startsWith(prefix) && !key.startsWith(UNPREFIXED, prefix.length)
-      ? key
-      : prefix + UNPREFIXED + key;
+    // Keyv 5 has already prefixed the key with the namespace, unless its `useKeyPrefix` is off. Some of its
+    // versions omit the prefix only in `setMany`, so both forms must name the same entry.
+    return !this.#isKeyv6 && key.startsWith(prefix) ? key : prefix + key;
   }
 }
 

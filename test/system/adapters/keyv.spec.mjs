@@ -43,6 +43,18 @@ describe("KeyvRinghold", () => {
     expect([await left("times:a"), await left("times:b")]).toEqual([60, 120]);
   });
 
+  test.runIf(isPrevious)(
+    "setMany replaces a value when Keyv omits its prefix there, as 5.4 does",
+    async () => {
+      const keyv = newKeyv({ namespace: "many-bare" });
+      await keyv.set("a", "old");
+
+      await keyv.store.setMany([{ key: "a", value: '{"value":"new"}' }]);
+
+      expect(await keyv.get("a")).toBe("new");
+    },
+  );
+
   test.each([true, false])("clears its namespace only, where useKeyPrefix is %s", async (useKeyPrefix) => {
     const [one, two] = ["one", "two"].map(
       (namespace) => new Keyv({ store: store(), namespace, useKeyPrefix }),
