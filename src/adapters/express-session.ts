@@ -14,7 +14,7 @@ import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 /** Attempts of `compareAndSet`, after which it fails. Each retry means that another request has saved. */
 const ATTEMPTS_MAX = 100;
 const DAY_SECONDS = 86_400;
-/** Outlasts any browser's cookie. The cache would refuse the TTL of `maxAge: Date.now() + x` as a timestamp. */
+/** Outlasts any cookie. The cache would refuse the TTL of `maxAge: Date.now() + x` as a timestamp. */
 const COOKIE_MS_MAX = 3_650 * DAY_SECONDS * SECONDS;
 
 export interface RingholdStoreOptions {
