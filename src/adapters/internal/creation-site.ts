@@ -25,7 +25,7 @@ export function creationSite(callee: NewableFunction | CallableFunction): Creati
   const trace: { stack?: unknown } = {};
   Error.captureStackTrace(trace, callee);
   const frames = ownFrames(String(trace.stack));
-  if (RECENT.batch === undefined) queueMicrotask(() => (RECENT.batch = undefined));
+  if (RECENT.batch === undefined) void Promise.resolve().then(() => (RECENT.batch = undefined));
   RECENT.batch ??= new Map();
   const { batch } = RECENT;
   if (frames.some((frame) => COPIED_MODULE.test(frame))) return { place: "", id: "", file: "", batch };

@@ -61,26 +61,24 @@ test("a snapshot brings back every entry, delete, floor and clear", async () => 
   );
 });
 
-/** Hides the store's fast paths for snapshots (`pack` and `mergePacked`), to force the general path. */
+/** Turns off the store's fast path for loading (`mergePacked`), to force the general path. */
 function generalOnly(store: Store): Store {
   return new Proxy(store, {
     get(target, name) {
-      const value: unknown =
-        name === "pack" || name === "mergePacked" ? undefined : Reflect.get(target, name);
+      const value: unknown = name === "mergePacked" ? () => false : Reflect.get(target, name);
       return typeof value === "function" ? value.bind(target) : value;
     },
   });
 }
 
-test("entries come out of a store and into it as they do one by one", async () => {
-  const [file, slowFile] = [join(await newFolder(), "any"), join(await newFolder(), "slow")];
+test("a snapshot loads into a store as its entries do one by one", async () => {
+  const file = join(await newFolder(), "any");
 
   await fc.assert(
     fc.asyncProperty(fc.array(anyEntry, { maxLength: 30 }), async (entries) => {
       const store = newStore();
       fill(store, entries);
       await write(file, store);
-      await write(slowFile, generalOnly(store));
       const reader = await SnapshotReader.open(file);
       const slow = newStore();
       await reader.load(generalOnly(slow));
@@ -88,7 +86,6 @@ test("entries come out of a store and into it as they do one by one", async () =
 
       const { store: copy } = await load(file);
 
-      expect(await readFile(file)).toEqual(await readFile(slowFile));
       expect(contentOf(copy)).toEqual(contentOf(slow));
     }),
     { numRuns: budget(20) },

@@ -46,7 +46,7 @@ describe("resolveNodeOptions", () => {
   });
 
   test("treats an undefined option as omitted", () => {
-    const names = Object.keys(resolve()).filter((name) => name !== "isFounder");
+    const names = Object.keys(resolve()).filter((name) => !name.startsWith("isFounder"));
     const nothing = Object.fromEntries(
       ["join", "memory", "logger", "tls", ...names]
         .filter((name) => !/Ms$|Bytes$|seeds/.test(name))

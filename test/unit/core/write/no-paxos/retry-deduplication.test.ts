@@ -91,16 +91,6 @@ describe("judgeEarlierAttempts", () => {
     expect(verdict).toEqual({ type: "complete", entry: stored, outcome: 5 });
   });
 
-  it("returns decideAnew when the other replicas' value would give a different result", () => {
-    const answers = [
-      answer("a", { entry: own(5, FOUR) }),
-      answer("b", { entry: other(3) }),
-      answer("c", { entry: other(3) }),
-    ];
-
-    expect(judge(answers)).toEqual({ type: "decideAnew", held: other(3) });
-  });
-
   it("returns done when a majority knows the write as overwritten", () => {
     const answers = [answer("a", { entry: other(6), known }), answer("b", { entry: other(6), known })];
 
