@@ -117,7 +117,7 @@ async function openCache(
       await close();
       throw error;
     }
-    warn(`${error.message}. Until a node is reached, reads miss and writes fail`);
+    warn(`${error.message}. Until a node is reached, calls fail`);
   }
   return new Cache(driver, undefined, () => onClose(close));
 }
