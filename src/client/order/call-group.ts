@@ -1,9 +1,10 @@
 // Picks the waiting calls that a write takes along, and connects their combined write to the cluster.
 
-import { mayUseKey } from "../../base/connection/acl-grants.ts";
+import { type CommandClass, type Grants, mayUseKey } from "../../base/connection/acl-grants.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { CallReply } from "../core/contract/state-machine-types.ts";
 import type { EntryTags } from "../core/order/call-order.ts";
+import type { Step } from "../core/order/step.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
 import { combine, isCombinable } from "./combined-write.ts";
 import type { OrderedCall } from "./ordered-call.ts";
@@ -30,15 +31,9 @@ export function groupBehind(
   { driver, isClear, deadlineOf }: GroupPorts,
 ): Group | undefined {
   const { step } = first;
-  if ((step.kind !== "write" && step.kind !== "take") || !mayJoin(first)) return undefined;
-  const { key, write } = step;
-  // A node must see each call that it may forbid.
   const { grants } = driver;
-  if (
-    grants !== undefined &&
-    !(["read", "write", "delete"] as const).every((what) => mayUseKey(grants, what, key))
-  )
-    return undefined;
+  if ((step.kind !== "write" && step.kind !== "take") || !mayJoin(first, grants)) return undefined;
+  const { key, write } = step;
   const calls = [first];
   for (
     let next = first.ticket.after;
@@ -46,7 +41,7 @@ export function groupBehind(
     next = next.after
   ) {
     const { call } = next;
-    if (!mayJoin(call) || ("write" in call.step && call.step.write !== write)) break;
+    if (!mayJoin(call, grants) || ("write" in call.step && call.step.write !== write)) break;
     calls.push(call);
   }
   if (calls.length === 1) return undefined;
@@ -80,6 +75,13 @@ export function groupBehind(
   return { calls, run: combination.run };
 }
 
-function mayJoin({ step, task, mustRunAlone }: OrderedCall): boolean {
-  return !mustRunAlone && isCombinable(step) && (task === undefined || step.kind === "take");
+function mayJoin({ step, task, mustRunAlone, ticket }: OrderedCall, grants: Grants | undefined): boolean {
+  if (mustRunAlone || !isCombinable(step) || (task !== undefined && step.kind !== "take")) return false;
+  // A node must see each call that it forbids.
+  return grants === undefined || classesOf(step).every((each) => mayUseKey(grants, each, ticket.key));
+}
+
+function classesOf(step: Step): readonly CommandClass[] {
+  if (step.kind === "write") return [step.change.type === "delete" ? "delete" : "write"];
+  return step.kind === "take" ? ["read", "delete"] : ["read"];
 }

@@ -40,6 +40,10 @@ export class OrderedCall implements Waiter {
   phase: Phase = "waiting";
   /** Whether the caller has its result, or has cancelled the call. */
   isSettled = false;
+  /** Whether it is a removal that goes on after its caller got a timeout. */
+  isOverdue = false;
+  /** When a removal got its turn. It is to remove what was stored until then. */
+  turnMs: number | undefined;
   /** Whether a combined write has failed for a reason that may not be this call's. */
   mustRunAlone = false;
   /** Whether its entry has been cleared of what a failed removal left. */

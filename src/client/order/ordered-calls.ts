@@ -9,6 +9,8 @@
 // Invariants:
 // 1. A call keeps its ticket for as long as a request for it is in flight, unless its caller cancels it.
 // 2. A call that fails while `waiting` or `checking` was not applied. One that is `combined` may be.
+// 3. The exception is a removal that times out there. It goes on without its caller, because a repeat would
+//    not remove what the earlier calls have yet to store.
 
 import { CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
@@ -16,6 +18,7 @@ import { allowManyListeners } from "../../io/time/abort-signals.ts";
 import { nextTurn } from "../../io/time/real-timers.ts";
 import type { CallReply } from "../core/contract/state-machine-types.ts";
 import { CallOrder, dependsOnEntry, type EntryTags, type Subject } from "../core/order/call-order.ts";
+import { isRemoval } from "../core/order/failed-removals.ts";
 import { type Step, tagsIn } from "../core/order/step.ts";
 import { tooManyCalls } from "../core/requests/queued-calls.ts";
 import { closedError, withApplied } from "../driver/call-errors.ts";
@@ -166,7 +169,8 @@ export class OrderedCalls {
 
   #wait(call: OrderedCall): void {
     // The client's core times the other calls, which have a request in flight.
-    if (!call.isSettled && (call.phase === "waiting" || call.phase === "combined")) this.#waiting.add(call);
+    if (call.isSettled || call.isOverdue) return;
+    if (call.phase === "waiting" || call.phase === "combined") this.#waiting.add(call);
   }
 
   #startReady(): void {
@@ -182,6 +186,7 @@ export class OrderedCalls {
 
   #begin(call: OrderedCall): void {
     const { ticket } = call;
+    if (isRemoval(call.step)) call.turnMs = this.#driver.nowMs();
     const suspects = this.#order.suspectsOf(ticket);
     const mayBeOutdated =
       dependsOnEntry(ticket) && !call.isRepaired && this.#repeater.failed.mayConcern(ticket.key);
@@ -268,6 +273,7 @@ export class OrderedCalls {
     const release = this.#driver.hold();
     for (const call of calls) {
       call.phase = "combined";
+      if (isRemoval(call.step)) call.turnMs = this.#driver.nowMs();
       this.#wait(call);
     }
     const results = await run().catch((error: CacheError) =>
@@ -310,10 +316,21 @@ export class OrderedCalls {
       : "it waited for an earlier call of this client that concerns the same key";
     const message = `Timed out after ${Math.round(call.timeoutMs)} ms (${cause})`;
     const error = cacheErrorWithoutStack(code, message, call.isWrite ? { applied } : {});
+    if (isRemoval(call.step) && !this.#driver.isClosed) this.#goOnWithoutCaller(call, error);
     // Invariant 1.
-    if (isCombined) this.#settle(call, error, undefined);
+    else if (isCombined) this.#settle(call, error, undefined);
     else this.#end(call, error);
     this.#startReady();
+  }
+
+  /** Invariant 3. */
+  #goOnWithoutCaller(call: OrderedCall, error: CacheError): void {
+    // A combined write may have stored the value of a later call already, which a repeat must keep.
+    const sinceMs =
+      call.phase === "combined" ? Number.NEGATIVE_INFINITY : this.#waiting.limitOf(call).startMs;
+    call.isOverdue = true;
+    call.limit = undefined;
+    call.caller.settle(withApplied(this.#repeater.maybeRepeat(call.step, error, sinceMs), "maybe"));
   }
 
   #end(call: OrderedCall, result: CallResult, address?: string): void {
@@ -325,8 +342,10 @@ export class OrderedCalls {
     if (call.isSettled) return;
     call.isSettled = true;
     this.#waiting.delete(call);
-    if (!(result instanceof CacheError)) call.caller.settle(result, address);
-    else
-      call.caller.settle(this.#repeater.maybeRepeat(call.step, result, this.#waiting.limitOf(call).startMs));
+    const outcome =
+      result instanceof CacheError
+        ? this.#repeater.maybeRepeat(call.step, result, call.turnMs ?? this.#waiting.limitOf(call).startMs)
+        : result;
+    if (!call.isOverdue) call.caller.settle(outcome, address);
   }
 }

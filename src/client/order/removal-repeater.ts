@@ -51,10 +51,10 @@ export class RemovalRepeater {
   }
 
   /** Returns the error of a failed call. If the call is a removal that may succeed later, it is repeated. */
-  maybeRepeat(step: Step, error: CacheError, calledMs: number): CacheError {
+  maybeRepeat(step: Step, error: CacheError, turnMs: number): CacheError {
     if (!isTransient(error) || !isRemoval(step) || this.#driver.isClosed) return error;
     // A write that begins after the failure must stay.
-    const isRepeated = this.failed.add(step, Math.min(calledMs + CLOCK_SKEW_MS, this.#driver.nowMs()));
+    const isRepeated = this.failed.add(step, Math.min(turnMs + CLOCK_SKEW_MS, this.#driver.nowMs()));
     if (!this.#isRunning) this.#runLater();
     if (isRepeated) return amended(error, { applied: "maybe", details: { isRepeated } });
     const limit = `The client will not repeat this removal, because too many wait (at most ${FAILED_REMOVALS_MAX})`;

@@ -45,6 +45,11 @@ describe("a popular key", () => {
       (c) => c.touch("k", "1h"),
     ],
     "ifAbsent and take": [(c, n) => c.set("k", n, { ifAbsent: true }), (c) => c.take("k")],
+    "calls that empty a set and fill it again": [
+      (c) => c.setOf("k").add("m"),
+      (c) => c.setOf("k").size(),
+      (c) => c.setOf("k").delete("m"),
+    ],
     "hash calls": [
       (c, n) => c.hash("k").set(`f${n % 50}`, n),
       (c) => c.hash("k").increment("n"),
@@ -207,4 +212,29 @@ test("lock acquires a lock whose release is not awaited", async () => {
       expect(lock.token).toBeGreaterThan(token);
     }
   });
+});
+
+test("getOrSet does not accept a load that began before its client's unawaited invalidateTags", async () => {
+  const { world, own } = await startScene();
+  let row = "old";
+  const load = () => {
+    const read = row;
+    return sleep(100).then(() => read);
+  };
+
+  const value = await own(async (cache) => {
+    const [key, slow] = ["n1", "n3"].map(
+      (id) => times(99, String).find((each) => cache.locate(each).replicas[0] === id)!,
+    );
+    const first = cache.getOrSet(key!, load, { tags: ["t"] });
+    await sleep(50);
+    row = "new";
+    world.pause("n3", 200);
+    const earlier = [first, cache.get(slow!), cache.invalidateTags("t")];
+    const second = cache.getOrSet(key!, load, { tags: ["t"] });
+    await Promise.all(earlier);
+    return second;
+  });
+
+  expect(value).toBe("new");
 });

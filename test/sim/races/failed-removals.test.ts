@@ -92,3 +92,42 @@ test("getOrSet does not join a load that began before its client's delete, in an
 
   expect(values).toEqual(["old", "new"]);
 });
+
+test("delete that times out behind a slow write of its client removes that write's value", async () => {
+  const { own, other, wait, cutOwn } = await startScene();
+  const heal = cutOwn();
+
+  const [calls] = await own(async (cache) => [
+    Promise.all([
+      cache.set("k", "old", { timeout: 20_000 }),
+      cache.delete("k").catch(({ details }) => details.isRepeated),
+    ]),
+  ]);
+  await wait(4_000);
+  heal();
+  expect(await own(() => calls!)).toEqual([true, true]);
+
+  expect(await own((cache) => cache.get("k"))).toBeUndefined();
+  await wait(5_000);
+  expect(await other((cache) => cache.get("k"))).toBeUndefined();
+});
+
+test("delete that times out in a combined write keeps the value of the set behind it", async () => {
+  const { world, own, wait } = await startScene();
+
+  await own(async (cache) => {
+    await cache.set("k", "old");
+    const first = cache.set("k", "older");
+    const calls = [
+      cache.set("k", "oldest"),
+      cache.delete("k", { timeout: 90 }).catch(({ code }) => code),
+      cache.set("k", "new"),
+    ];
+    await first;
+    for (const id of cache.locate("k").replicas.slice(1)) world.pause(id, 200);
+    expect(await Promise.all(calls)).toEqual([true, "ERR_TIMEOUT", true]);
+  });
+  await wait(2_000);
+
+  expect(await own((cache) => cache.get("k"))).toBe("new");
+});

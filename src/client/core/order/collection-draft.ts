@@ -1,5 +1,6 @@
 // Applies the waiting calls of one collection to a copy of the members that they name. One revision then
-// stands for all of them, and succeeds only if the collection still has the version that was read.
+// stands for all of them, and succeeds only if the collection still has the version that was read. An empty
+// collection does not exist, so the edit that follows creates another, which is written whole.
 
 import { Collection } from "../../../core/collections/collection.ts";
 import {
@@ -22,31 +23,38 @@ import {
   parseSelection,
 } from "../../../core/collections/selection.ts";
 import type { GetReply } from "../../../core/messages/replies.ts";
-import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../../core/messages/values.ts";
-import { bareValue, freshUntil } from "../../../core/shared/entry-metadata.ts";
+import {
+  type Change,
+  type CollectionEdit,
+  DELETE_IF_ABSENT,
+  deleteOf,
+  VALUE_FORMAT,
+} from "../../../core/messages/values.ts";
+import { instantAfter } from "../../../core/replica/compute-write-effect.ts";
+import { bareValue, freshUntil, hasMetadata, withMetadataOf } from "../../../core/shared/entry-metadata.ts";
 import { applyEdit } from "../../../core/write/collection-edits.ts";
 import type { CallReply } from "../contract/state-machine-types.ts";
 import { type GetStep, type Step, tagsIn, usesVersion } from "./step.ts";
-import type { Draft } from "./value-draft.ts";
+import { type Draft, MISS } from "./value-draft.ts";
 
 /** The node checks the limits of the revision. */
 const LIMITS = Object.freeze({ bytesMax: Number.POSITIVE_INFINITY, membersMax: COLLECTION_MEMBERS_MAX });
 
 export class CollectionDraft implements Draft {
-  readonly tags: readonly number[];
   readonly #base: GetReply;
   readonly #wallMs: number;
   /** The members that were read. */
-  readonly #known: Collection;
+  #known: Collection;
   readonly #unknownCount: number;
   readonly #edited: Uint8Array[] = [];
+  /** The edit that created the collection; `undefined` while it is the one that was read. */
+  #creation: CollectionEdit | undefined;
 
   private constructor(
     base: GetReply,
     known: Collection,
     { size, wallMs }: Record<"size" | "wallMs", number>,
   ) {
-    this.tags = tagsIn(base);
     this.#base = base;
     this.#wallMs = wallMs;
     this.#known = known;
@@ -56,10 +64,20 @@ export class CollectionDraft implements Draft {
 
   /** @param base The whole collection, or what {@link selectionFor} selects. */
   static open(base: GetReply, wallMs: number): CollectionDraft | undefined {
+    if (!base.found) return new CollectionDraft(base, Collection.empty("set"), { size: 0, wallMs });
     const value = bareValue(base);
     const selected = parseSelected(value);
     const known = selected?.found ?? Collection.open(value);
     return known && new CollectionDraft(base, known, { size: selected?.size ?? known.size, wallMs });
+  }
+
+  get tags(): readonly number[] {
+    const creation = this.#creation;
+    return tagsIn(creation ? { format: VALUE_FORMAT.msgpack, value: creation.metadata } : this.#base);
+  }
+
+  get #isEmpty(): boolean {
+    return this.#known.size + this.#unknownCount === 0;
   }
 
   /** The number of members that were not read. */
@@ -68,24 +86,35 @@ export class CollectionDraft implements Draft {
   }
 
   apply(step: Step): CallReply | undefined {
-    // An empty collection is deleted, and the next one gets another TTL and other tags.
-    if (this.#known.size + this.#unknownCount === 0) return undefined;
-    if (step.kind === "get") return this.#read(step);
-    return step.kind === "write" && step.change.type === "edit" ? this.#edit(step.change) : undefined;
+    // Only a node knows what remains of a hash whose fields have all expired.
+    if (this.#isEmpty && this.#base.found && this.#edited.length === 0) return undefined;
+    if (step.kind === "get") return this.#isEmpty ? MISS : this.#read(step);
+    if (step.kind !== "write" || step.change.type !== "edit") return undefined;
+    return this.#isEmpty ? this.#create(step.change) : this.#edit(step.change);
+  }
+
+  #create(edit: CollectionEdit): CallReply | undefined {
+    const kind = kindOf(edit.members);
+    // A compare-and-set keeps the entry's metadata, unless the new value has its own.
+    const dropsMetadata = edit.metadata === undefined && hasMetadata(this.#base.format, this.#base.value);
+    if (kind === undefined || dropsMetadata) return undefined;
+    this.#known = Collection.empty(kind);
+    this.#creation = edit;
+    return this.#edit(edit);
   }
 
   #read(step: GetStep): GetReply | undefined {
     if (usesVersion(step) || (this.#unknownCount > 0 && needsAllMembers(step))) return undefined;
     const format = VALUE_FORMAT.msgpack;
-    if (step.get.want === "exists") return this.#base;
-    if (step.select === undefined)
-      return { ...this.#base, format, value: this.#known.encode().value!.slice() };
+    const entry = this.#creation === undefined ? this.#base : { ...MISS, found: true };
+    if (step.get.want === "exists") return entry;
+    if (step.select === undefined) return { ...entry, format, value: this.#known.encode().value!.slice() };
     const [selection] = parseSelection(this.#known.kind, step.select) ?? [];
     if (selection === undefined) return undefined;
     const value = packSelected(this.#known, selection, this.#wallMs);
     const header = headerOf({ format, value })!; // it was just encoded
     withHeader(value, { ...header, count: header.count + this.#unknownCount });
-    return { ...this.#base, format, value };
+    return { ...entry, format, value };
   }
 
   #edit(edit: CollectionEdit): CallReply | undefined {
@@ -98,6 +127,7 @@ export class CollectionDraft implements Draft {
 
   change(): Change | undefined {
     if (this.#edited.length === 0) return undefined;
+    if (this.#creation !== undefined) return this.#replacement(this.#creation);
     const known = this.#known;
     const removed: MemberRecord[] = [];
     const ranks = new Set<number>();
@@ -111,6 +141,14 @@ export class CollectionDraft implements Draft {
       .map((rank): MemberRecord => [known.member(rank), known.payload(rank)]);
     const { version } = this.#base;
     return revisionOfMembers(known.kind, { removed, put }, { version, expiresAt: freshUntil(this.#base) });
+  }
+
+  #replacement({ metadata, ttlMs }: CollectionEdit): Change {
+    const deletion = this.#base.found ? deleteOf(this.#base.version) : DELETE_IF_ABSENT;
+    const { format, value } = this.#known.encode();
+    if (value === undefined) return deletion;
+    const content = withMetadataOf({ format, value: metadata }, { format, value });
+    return { ...deletion, ...content, expiresAt: instantAfter(ttlMs, this.#wallMs) };
   }
 }
 

@@ -84,7 +84,9 @@ export class FailedRemovals {
 }
 
 export function isRemoval(step: Step): boolean {
-  return removalsOf(step).length > 0;
+  return step.kind === "write"
+    ? step.change.type === "delete"
+    : step.kind === "clear" || step.kind === "invalidate";
 }
 
 function removalsOf(step: Step): readonly (readonly [FailedRemoval["by"], name: string])[] {

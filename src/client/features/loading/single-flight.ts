@@ -20,6 +20,8 @@ export class SingleFlight {
   isHit = false;
   /** Whether the key was unchanged during the load. If not, callers that arrived after `askedMs` retry. */
   isCurrent: Promise<boolean> | boolean = false;
+  /** Whether this client began to invalidate or clear the key, which may end after the value is stored. */
+  isInvalidated = false;
   /** `cache`: asking the cache. `claimed load`: loading with stampede protection. `lone load`: without. */
   phase: "cache" | "claimed load" | "lone load" = "cache";
   /** When all callers but the first stop waiting for the load; `undefined` until a second caller joins. */
