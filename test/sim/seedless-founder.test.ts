@@ -41,3 +41,30 @@ test.each([
   const [get] = callAll(world, client, [{ f: "get", key: "new-r", read: "quorum" }]);
   expect(get?.value === "1" || set?.type !== "ok").toBe(true);
 });
+
+function founderWithoutMembers(options: { readonly recover?: "always" }) {
+  const world = clusterWithoutFounder(500);
+  world.partition(["n1"], ["n2", "n3"]);
+  for (const id of ["n2", "n3"]) world.nodes.get(id)?.stop();
+  world.run(1_000);
+  return { world, node: world.startNode("n1", { isFounder: true, mayHaveCluster: true, ...options }) };
+}
+
+test("a node without seeds logs the removal that ends its wait when its members stay silent", () => {
+  const { world, node } = founderWithoutMembers({});
+
+  world.run(15_000);
+
+  expect(node.status?.isReady).toBe(false);
+  expect(world.eventCounts.has("recoveryBlocked")).toBe(true);
+
+  node.ask({ kind: "command", id: 1, command: "evict", member: "n2" }, () => {});
+
+  expect(world.runUntil(() => node.status?.isReady === true, 25_000)).toBe(true);
+});
+
+test('a node without seeds gives up its silent members when recover is "always"', () => {
+  const { world, node } = founderWithoutMembers({ recover: "always" });
+
+  expect(world.runUntil(() => node.status?.isReady === true, 25_000)).toBe(true);
+});

@@ -373,7 +373,12 @@ export class Bootstrap {
       const isAbsent = record?.generation === generation && record.liveness !== "alive";
       return isAbsent && isInRing(record.ringState) ? [record] : [];
     });
-    const silent = this.#mayServeElsewhere(absent) ? [] : absent.filter((record) => !this.#isLoading(record));
+    const missing = this.#mayServeElsewhere(absent);
+    if (missing.length > 0) {
+      const command = `ringhold member remove ${missing[0]} --force`;
+      outbox.event({ type: "recoveryBlocked", missing, command });
+    }
+    const silent = missing.length > 0 ? [] : absent.filter((record) => !this.#isLoading(record));
     if (silent.length < absent.length) this.#restoreUntilMs = now.monoMs + FORMER_MS_MAX;
     if (silent.length === 0) return;
     const changes = [
@@ -384,13 +389,17 @@ export class Bootstrap {
     cluster.refresh(now);
   }
 
-  /** A founder with seeds has asked them for a running cluster. One without has only its former members. */
-  #mayServeElsewhere(absent: readonly MemberRecord[]): boolean {
+  /**
+   * The absent members that may be running, if they are a majority. A founder with seeds has asked its seeds
+   * for a running cluster. One without has only its former members.
+   */
+  #mayServeElsewhere(absent: readonly MemberRecord[]): readonly MemberId[] {
     const { cluster, loaded, options } = this.#parts;
+    if (!options.mayHaveCluster || options.recover === "always") return [];
     const silent = absent.filter(
       ({ id, address }) => !isUnknownAddress(address) && !cluster.membership.isRefusing(id),
     );
-    return options.mayHaveCluster && 2 * silent.length > loaded.formerMembers.length;
+    return 2 * silent.length > loaded.formerMembers.length ? silent.map(({ id }) => id) : [];
   }
 
   /** Whether the member has not returned since the restart, but has lately said that it is loading. */
