@@ -8,7 +8,8 @@
 // 1. A lease counts from when its request was sent, so a delay or a pause never extends it.
 // 2. A member whose process has ended need not grant one. A firewall can refuse connections too, so another
 //    member must confirm the refusal. Unless the lease lasted until the end, the shared slots are compared.
-// 3. The grantors and this node overlap every write quorum. The last survivor does not answer alone.
+// 3. The grantors and this node overlap every write quorum. The last survivor does not answer alone,
+//    even when the others have restarted: they have lost what they owed it.
 // 4. A restarted member's lease counts once this node knows of the restart, which flags the shared slots.
 // 5. A member that a ring change removes from this node's slots still owes it their writes. Its lease is
 //    needed until it grants one under the new ring, or else the slots are compared.
@@ -67,6 +68,7 @@ export class HeldLeases {
     const replicas = view.ring?.preferenceList(slot) ?? [];
     // Every quorum includes this node, unless a planned ring has taken effect without its knowledge.
     if (replicas.length === majorityOf(replicas.length) && view.plannedRing === undefined) return true;
+    if (view.mayBeClearedElsewhere(slot)) return false;
     this.#neededMs = monoMs;
     let granted = 0;
     let ended = 0;

@@ -72,7 +72,7 @@ export class Invalidators extends Callers {
     };
     const then = (): void => {
       for (const ms of [0, 500, 2_000]) this.later(ms, read);
-      this.later(400, () => this.readBack(rest));
+      this.later(1_500, () => this.readBack(rest));
     };
     this.#invalidate(this.chance.pick(clients())!, row, then, 0);
   }

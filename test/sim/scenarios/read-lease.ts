@@ -12,6 +12,8 @@ import { prngFor } from "../world/randomness.ts";
 import type { World, WorldOptions } from "../world/world.ts";
 
 const ROUNDS = 3;
+/** So few that no rule is retired. After that, a value whose other copy is out of reach may become a miss. */
+const ROWS = 12;
 /** A pause or a cut delays a write once, by at most this. */
 const DELAY_MS_MAX = 500;
 
@@ -23,8 +25,12 @@ const during = (world: World, heal: Heal, ms: number): void => {
   heal();
 };
 
-const cutOff: Fault = (world, [id, ...others], chance) =>
-  during(world, world.cut([id], others), 200 + chance.below(1_500));
+const cutOff: Fault = (world, [id, ...others], chance) => {
+  const heal = world.cut([id], others);
+  for (const other of others) writeAll(world, `c-${other}`);
+  readAll(world, `c-${id}`);
+  during(world, heal, chance.below(1_500));
+};
 const cutLink: Fault = (world, [id, other], chance) =>
   during(world, world.cut([other], [id], chance.chance(0.3)), 200 + chance.below(1_500));
 const slowDown: Fault = (world, [id], chance) =>
@@ -201,7 +207,7 @@ function fresh(name: string, title: string, faults: readonly Fault[]): Scenario 
       if (seed % 4 === 0)
         world.startWorkload({ ...LOAD, firstCaller: 100, pauseMs: 3_000, weights: { clear: 1 } });
       else if (name !== "clears")
-        invalidators.readBack(invalidators.fill(40, world.clients.get("sdk"), "quorum"));
+        invalidators.readBack(invalidators.fill(ROWS, world.clients.get("sdk"), "quorum"));
       for (let round = 0; round < ROUNDS; round++) {
         world.run(1_000 + chance.below(500));
         const ids = chance.shuffled([...world.nodes.keys()].slice(0, count));

@@ -40,7 +40,16 @@ function holding(members = ["a", "b", "c"]) {
   };
   for (const member of members.slice(1)) grant(member, 0);
   const slot = ring.ownedSlots(SELF)[0]!;
-  return { leases, slots, usable, slot, grant, refuse, isHeld: (ms: number) => leases.isHeld(slot, at(ms)) };
+  return {
+    leases,
+    view,
+    slots,
+    usable,
+    slot,
+    grant,
+    refuse,
+    isHeld: (ms: number) => leases.isHeld(slot, at(ms)),
+  };
 }
 
 test("isHeld is false once the lease of one replica has run out", () => {
@@ -95,6 +104,14 @@ test("isHeld is false for the last survivor of three", () => {
   grant("d", 110, { refusing: [B, C] });
 
   expect(isHeld(400)).toBe(false);
+});
+
+test("isHeld is false when both other replicas have just restarted", () => {
+  const { view, isHeld } = holding();
+
+  view.mayBeClearedElsewhere = () => true;
+
+  expect(isHeld(0)).toBe(false);
 });
 
 test("isHeld is true without a lease in a ring of two", () => {
