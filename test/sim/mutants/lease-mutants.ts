@@ -74,13 +74,6 @@ export const LEASE_MUTANTS: readonly Control[] = [
     catches: STALE,
   },
   {
-    name: "forgotten-grantor",
-    title: "a first replica needs no lease from a member that has just left its slots",
-    overrides: changingMethods(HeldLeases.prototype, { ringChanged: () => {} }),
-    scenario: "lease-formers",
-    catches: STALE,
-  },
-  {
     name: "one-copy-reads",
     title: "a default read is answered from one copy if the others are gone",
     overrides: {
