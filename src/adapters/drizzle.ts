@@ -4,15 +4,12 @@
 
 import { CacheError } from "../base/errors.ts";
 import type { Cache, Ttl } from "../index.ts";
-import type { QueryExpiry } from "./internal/drizzle-expiry.ts";
 import { CachedQueries } from "./internal/drizzle-queries.ts";
 import { type Database, trackStatements } from "./internal/drizzle-statements.ts";
 import { failureReporter } from "./internal/failure-reporter.ts";
 import { refuseOptions } from "./internal/known-options.ts";
 
 const QUERIES = new WeakMap<object, CachedQueries>();
-
-export type { QueryExpiry };
 
 export interface QueryCacheOptions {
   /**
@@ -25,6 +22,14 @@ export interface QueryCacheOptions {
   readonly ttl?: Ttl | undefined;
   /** Whether only the queries with `$withCache()` are cached, or all. @default "explicit" */
   readonly strategy?: "explicit" | "all" | undefined;
+}
+
+/** A query's expiry: a duration or a Unix time, in seconds (`ex`, `exat`) or milliseconds (`px`, `pxat`). */
+export interface QueryExpiry {
+  readonly ex?: number;
+  readonly px?: number;
+  readonly exat?: number;
+  readonly pxat?: number;
 }
 
 /** The interface that Drizzle requires of its `cache`. */

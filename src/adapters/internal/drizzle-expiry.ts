@@ -1,9 +1,3 @@
-// The `config` that Drizzle passes with a query that it caches.
+// The `config` that Drizzle passes with a query that it caches. `drizzle.ts` documents its fields.
 
-/** A query's expiry: a duration or a Unix time, in seconds (`ex`, `exat`) or milliseconds (`px`, `pxat`). */
-export interface QueryExpiry {
-  readonly ex?: number;
-  readonly px?: number;
-  readonly exat?: number;
-  readonly pxat?: number;
-}
+export type QueryExpiry = Readonly<Partial<Record<"ex" | "px" | "exat" | "pxat", number>>>;

@@ -29,6 +29,9 @@ const MEMBERS_PER_RANGE = 512;
 /** A larger edit is worth a round trip of its own. */
 const EDIT_BYTES_MAX = 16_384;
 
+/** Versions count from 2025, and passed this number within its first days. */
+const UNUSED_VERSIONS = 2 ** 40;
+
 export interface CombiningPorts {
   /** Whether no invalidation or clear must come before the call at this index, given the entry's tags. */
   isClear(index: number, entryTags: EntryTags): boolean;
@@ -74,6 +77,24 @@ function repliesOf(draft: Draft, steps: readonly Step[], ports: CombiningPorts):
     const reply = index === 0 || ports.isClear(index, draft.tags) ? draft.apply(step) : undefined;
     if (reply === undefined) break;
     replies.push(reply);
+  }
+  return withVersions(replies, steps);
+}
+
+/**
+ * A value that a later call of the group replaces is never stored, so a read of it gets a version that no
+ * entry has. Only a node knows the version of the last value, so the group ends before a read that needs it.
+ */
+function withVersions(replies: CallReply[], steps: readonly Step[]): readonly CallReply[] {
+  const lastWrite = replies.findLastIndex(
+    (reply, index) => steps[index]!.kind === "take" || (reply.kind === "written" && reply.outcome !== false),
+  );
+  for (const [index, reply] of replies.entries()) {
+    const step = steps[index]!; // each reply has its call
+    if (step.kind !== "get" || !usesVersion(step) || reply.kind !== "got") continue;
+    if (!reply.found || reply.version > 0) continue;
+    if (index > lastWrite) return replies.slice(0, index);
+    replies[index] = { ...reply, version: 1 + Math.floor(Math.random() * UNUSED_VERSIONS) };
   }
   return replies;
 }

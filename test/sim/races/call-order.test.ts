@@ -38,6 +38,7 @@ test.each(times(ROUNDS, (index) => FIRST_SEED + index))(
 describe("a popular key", () => {
   const MIXES: Record<string, readonly ((cache: Cache, n: number) => Promise<unknown>)[]> = {
     "set, get and delete": [(c, n) => c.set("k", n), (c) => c.get("k"), (c) => c.delete("k")],
+    "set and getEntry": [(c, n) => c.set("k", n), (c) => c.getEntry("k")],
     "increment and get": [(c) => c.increment("k"), (c) => c.get("k")],
     "increment up and down, and touch": [
       (c) => c.increment("k"),
@@ -93,6 +94,20 @@ describe("a popular key", () => {
       ...times(3, (n) => ({ member: `new${n}`, score: 200 })),
       { member: "m0", score: 1_000 },
     ]);
+  });
+
+  test("gives getEntry a version that matches only for the last of several combined sets", async () => {
+    const { own } = await startScene();
+
+    const matches = await own(async (cache) => {
+      const pairs = times(5, (n) => Promise.all([cache.set("k", n), cache.getEntry("k")]));
+      const results = [];
+      for (const [, entry] of await Promise.all(pairs))
+        results.push(await cache.set("k", entry!.value, { ifVersion: entry!.version }));
+      return results;
+    });
+
+    expect(matches).toEqual([false, false, false, false, true]);
   });
 
   test("fails only the increments that overflow when their sum does", async () => {

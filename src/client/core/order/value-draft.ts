@@ -6,7 +6,7 @@ import { type Change, DELETE_IF_ABSENT } from "../../../core/messages/values.ts"
 import { type Current, decide } from "../../../core/replica/compute-write-effect.ts";
 import { freshUntil, hasMetadata } from "../../../core/shared/entry-metadata.ts";
 import type { CallReply } from "../contract/state-machine-types.ts";
-import { type Step, tagsIn, usesVersion } from "./step.ts";
+import { type Step, tagsIn } from "./step.ts";
 
 /** A key's entry as the calls applied so far have left it. */
 export interface Draft {
@@ -52,7 +52,7 @@ export class ValueDraft implements Draft {
 
   apply(step: Step): CallReply | undefined {
     if (step.kind === "write") return this.#write(step.change);
-    if (step.kind === "get") return this.#isChanged && usesVersion(step) ? undefined : this.#read();
+    if (step.kind === "get") return this.#read();
     if (step.kind !== "take") return undefined;
     const taken = this.#read();
     this.#write(DELETE);
@@ -81,7 +81,7 @@ export class ValueDraft implements Draft {
     const dropsMetadata =
       base !== undefined && hasMetadata(base.format, base.value) && !hasMetadata(format, value);
     if (dropsMetadata && value !== undefined) return undefined;
-    // No `ifVersion` matches the version 0.
+    // The value has no version yet, and no `ifVersion` matches 0.
     this.#current = value === undefined ? undefined : { format, value, expiresAt, version: 0 };
     this.#isChanged = true;
     return { kind: "written", id: 0, outcome, expiresAt: freshUntil(decision) };
