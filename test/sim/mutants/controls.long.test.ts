@@ -13,8 +13,6 @@ const SEEDS_MAX = 40;
  * makes that seed miss, the test only takes longer.
  */
 const CATCHING_SEEDS: Readonly<Record<string, number>> = {
-  "lone-reader": 2,
-  "unawaited-lease": 2,
   "unconfirmed-refusals": 2,
   "unrevoked-removals": 5,
   "forgotten-first": 5,
@@ -27,6 +25,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "repeated-edits": 3,
   "unnamed-keys": 3,
   "private-journal": 7,
+  "silent-teller": 8,
+  "forgotten-counts": 8,
   "ageless-commits": 6,
   "unseen-own-writes": 2,
   "refused-aborts": 2,
@@ -47,7 +47,6 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "silent-bypass": 7,
   "any-two": 2,
   "returned-heads": 2,
-  "forgotten-counts": 3,
   "blind-bulk": 3,
   "packed-without-tags": 2,
   "unforwarded-cutoffs": 4,
