@@ -43,7 +43,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "no-lease": 3,
   "hasty-founder": 5,
   "reversed-events": 10,
-  "no-promise": 2,
+  "no-promise": 56,
   "silent-bypass": 7,
   "any-two": 2,
   "returned-heads": 2,

@@ -4,22 +4,15 @@ import { supersedes } from "../../../src/core/membership/namesake.ts";
 import { recordsOf } from "../../../src/core/messages/members.ts";
 import type { NodeCoreOptions } from "../../../src/core/options.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
-import type { NodeStatus } from "../../../src/core/status.ts";
 import { unpackEntries } from "../../../src/core/store/packed-records.ts";
 import type { NodePorts } from "../world/node-process.ts";
 import type { Control } from "./controls.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
-/** Places its copies as if it had a zone to itself, and reports its real zone. */
+/** Places its copies as if it had a zone to itself. */
 class LoneZone extends WrappedNode {
   constructor(options: NodeCoreOptions, ports: NodePorts, now: Now) {
     super({ ...options, zone: options.zone && `${options.zone}.${options.id}` }, ports, now);
-  }
-
-  override status(now: Now): NodeStatus | undefined {
-    const status = super.status(now);
-    const members = status?.members.map((member) => ({ ...member, zone: member.zone.split(".")[0]! }));
-    return status && { ...status, members: members ?? [] };
   }
 }
 

@@ -83,11 +83,16 @@ function failZone(world: World, places: Places, chance: Prng): void {
 }
 
 function checkZones(world: World, places: Places): void {
-  const { ringId, members, tolerates } = world.statuses[0]!;
+  checkReplicasApart(world, places);
+  const { members } = world.statuses[0]!;
   for (const { id, zone, placementZone } of members.filter((member) => places.has(member.id))) {
     if (zone !== places.get(id)!.zone) throw new Violation("configured zones", `${id} is in zone ${zone}`);
     if (placementZone !== undefined) world.count("sim: grouped members");
   }
+}
+
+function checkReplicasApart(world: World, places: Places): void {
+  const { ringId, tolerates } = world.statuses[0]!;
   const weights = weighZones([...places.values()]).map(({ weight }) => weight);
   const isBalanced = weights[0]! * world.replicas <= weights.reduce((sum, weight) => sum + weight);
   if (!isBalanced && tolerates !== "zone") return;
