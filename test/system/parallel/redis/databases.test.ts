@@ -278,7 +278,7 @@ test("A long key can be reserved, so that its compare-and-set succeeds while it 
 });
 
 test("An import rejects lines with an invalid database or Redis key", async () => {
-  const lines = [{ database: 16 }, { database: "1" }, { tags: ["t"] }, { redisKey: "\0db:01:a" }];
+  const lines = [{ database: 16 }, { database: "one" }, { tags: ["t"] }, { redisKey: "\0db:01:a" }];
   const stdin = lines.map((line) => JSON.stringify({ redisKey: "a", value: 1, ...line })).join("\n");
 
   const { code, stdout } = await ringhold(["snapshot", "import", "-", "--server", nodes[0]!.url], { stdin });
