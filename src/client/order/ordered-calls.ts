@@ -315,7 +315,8 @@ export class OrderedCalls {
       ? "no answer"
       : "it waited for an earlier call of this client that concerns the same key";
     const message = `Timed out after ${Math.round(call.timeoutMs)} ms (${cause})`;
-    const error = cacheErrorWithoutStack(code, message, call.isWrite ? { applied } : {});
+    const expired = this.#driver.firstConnection.refusal() ?? cacheErrorWithoutStack(code, message);
+    const error = withApplied(expired, call.isWrite ? applied : undefined);
     if (isRemoval(call.step) && !this.#driver.isClosed) this.#goOnWithoutCaller(call, error);
     // Invariant 1.
     else if (isCombined) this.#settle(call, error, undefined);
