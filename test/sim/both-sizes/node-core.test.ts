@@ -544,7 +544,7 @@ describe("NodeCore", () => {
     });
     expect(() => cluster.get("n2", key, "quorum")).toThrow("ERR_NO_QUORUM");
     expect(cluster.answer(cluster.set("n1", key, "fourth", { write: "async" })).kind).toBe("written");
-    expect(cluster.get("n1", key)).toBe("fourth");
+    expect(() => cluster.get("n1", key)).toThrow("ERR_NO_QUORUM");
     cluster.isLost = () => false;
     cluster.runUntil(() => cluster.isSettled, 20_000);
 
@@ -826,6 +826,10 @@ describe("NodeCore", () => {
     const { ring, self } = cluster.nodes.get("n2")!.core.view;
     const key = keyOf((slot) => ring!.ownerOf(slot) === self);
     cluster.answer(cluster.set("n1", key, "value"));
+    cluster.runUntil(
+      () => cluster.nodes.get("n2")!.core.getAlone(key, "one", cluster.now) !== NOT_ALONE,
+      1_000,
+    );
     let reads = 0;
     cluster.isLost = (_from, _to, kind) => {
       if (kind === "versionQuery") reads++;
@@ -849,6 +853,10 @@ describe("NodeCore", () => {
       );
     const owned = keys.filter((key) => ring!.ownerOf(slotOfKey(key)) === self).sort();
 
+    // A node asks for read leases when a read needs them.
+    scan({});
+    cluster.run(300);
+
     expect(scan({})).toMatchObject({ slotsDone: 1, keys: owned.sort((a, b) => slotOfKey(a) - slotOfKey(b)) });
     expect(scan({ limit: 1 })).toMatchObject({ slotsDone: 0, keys: [] });
     expect(scan({ ringId: "other" })).toMatchObject({ slotsDone: 0, keys: [] });
@@ -859,7 +867,10 @@ describe("NodeCore", () => {
     const { core } = cluster.nodes.get("n2")!;
     const key = keyOf((slot) => core.view.ring!.ownerOf(slot) === core.view.self);
     cluster.kill("n3");
+    for (const id of NAMES) if (id !== "n3") cluster.input(id, { kind: "refused", member: "n3" as MemberId });
     cluster.run(15_000);
+    cluster.get("n2", key);
+    cluster.run(300);
 
     cluster.input("n2", { kind: "stall", ms: 300 });
     cluster.run(100);

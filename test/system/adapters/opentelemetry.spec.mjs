@@ -129,7 +129,7 @@ test.each([
   ],
   ["a transaction", () => cache.transaction(() => Promise.reject("ada@example.com")), "_OTHER"],
 ])("The message and details of an error of %s are not exported", async (_source, call, type) => {
-  expect(inspect(await call().catch((error) => error))).toContain("ada@example.com");
+  expect(inspect(await call().catch((error) => error), { showHidden: true })).toContain("ada@example.com");
 
   const [{ status, attributes, events }] = spans.getFinishedSpans();
   expect(status).toEqual({ code: 2, message: type });

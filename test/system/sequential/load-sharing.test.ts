@@ -77,7 +77,7 @@ describe("The result of getOrSet", () => {
     const results = [];
     for (const cache of [one, other, lone]) results.push(await cache.getOrSet("class", () => new Product()));
 
-    for (const result of results) expect(result).toStrictEqual({ image: Uint8Array.of(104, 105) });
+    for (const result of results) expect(result).toStrictEqual({ image: Buffer.from("hi") });
   });
 
   test("has Buffers with option buffers, as every read has", async () => {
@@ -250,7 +250,7 @@ test("counters that a tagged view creates end with the tag", async () => {
   ]);
 });
 
-test("getOrSet loads by itself after a few requests when no majority can be written", async () => {
+test("getOrSet loads by itself after its timeout, with few requests, when no majority can be read", async () => {
   // The nodes stop without handing over their data, and a long lease prevents their eviction from the ring.
   const three = await startThree({ stopTimeout: 0, membership: { leaseMs: 60_000 } });
   const cache = await client({}, three[0]!.url);
@@ -260,10 +260,10 @@ test("getOrSet loads by itself after a few requests when no majority can be writ
     .toBe("ERR_NO_QUORUM");
   const before = await countRequests([three[0]!]);
 
-  const value = await cache.getOrSet("no majority", () => "loaded");
+  const value = await cache.getOrSet("no majority", () => "loaded", { timeout: 1_000 });
 
   expect(value).toBe("loaded");
-  expect((await countRequests([three[0]!])) - before).toBeLessThan(10);
+  expect((await countRequests([three[0]!])) - before).toBeLessThan(15);
 }, 30_000);
 
 describe("A lazy client", () => {

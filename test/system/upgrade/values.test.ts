@@ -13,7 +13,16 @@ const released = await previousModule<Codec>("client/values/value-codec.ts");
 
 /** Formats a value for comparison, including prototypes, property order, -0 and invalid dates. */
 const shown = (value: unknown) =>
-  inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null, compact: true })
+  inspect(value, {
+    depth: null,
+    maxArrayLength: null,
+    maxStringLength: null,
+    compact: true,
+    breakLength: Number.POSITIVE_INFINITY,
+    customInspect: false,
+  })
+    // The previous release returns a Buffer as a Uint8Array.
+    .replaceAll(/Buffer(\(\d+\)) \[Uint8Array\]/g, "Uint8Array$1")
     // The stacks of errors.
     .replaceAll(/\n +at .*/g, "");
 
@@ -40,7 +49,12 @@ describe.each([false, true])("With records: %s, the previous release and the cur
       const { format, bytes } = ours as current.EncodedValue;
       compared++;
 
-      expect([format, Buffer.compare(bytes, theirs.bytes)]).toEqual([theirs.format, 0]);
+      // A Buffer within a value is always msgpack's binary type, which the previous release reads too.
+      if (inspect(one, { depth: null }).includes("<Buffer"))
+        expect(shown(released.decodeValue(format, bytes))).toBe(
+          shown(released.decodeValue(theirs.format, theirs.bytes)),
+        );
+      else expect([format, Buffer.compare(bytes, theirs.bytes)]).toEqual([theirs.format, 0]);
       expect(shown(current.decodeValue(format, bytes))).toBe(shown(released.decodeValue(format, bytes)));
     });
 
