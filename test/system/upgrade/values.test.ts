@@ -46,6 +46,8 @@ describe.each([false, true])("With records: %s, the previous release and the cur
         expect(ours).toBeInstanceOf(Error);
         return;
       }
+      // The previous release stored an instance without public fields as an empty object.
+      if (ours instanceof Error && ours.message.includes("without public fields")) return;
       const { format, bytes } = ours as current.EncodedValue;
       compared++;
 
