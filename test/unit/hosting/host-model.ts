@@ -363,10 +363,7 @@ class Model {
     const starter = this.#setup.cast[host.change?.starter ?? -1];
     const parent = this.#world.successor === "waiting" && this.#setup.cast[this.#world.parent];
     check(starter !== "refused" && parent !== "refused", RULES.check);
-    check(
-      turn === "held" && nowMs >= (safetyMs ?? nowMs) + SAFETY_MS,
-      RULES.turns,
-    );
+    check(turn === "held" && nowMs >= (safetyMs ?? nowMs) + SAFETY_MS, RULES.turns);
   }
 
   #checkRelease(id: number): void {

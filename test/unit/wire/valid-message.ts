@@ -350,9 +350,17 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   },
   redisAddress: { address },
   publish: { channel: bytes, payload: bytes },
-  listeners: { id: uint32, of: among("names", "channels", "patterns"), names: listOf(bytes, 10_000) },
+  listeners: {
+    id: uint32,
+    of: among("names", "channels", "patterns", "receivers"),
+    names: listOf(bytes, 10_000),
+  },
   shardPublish: { channel: bytes, payload: bytes },
-  shardListeners: { id: uint32, of: among("names", "channels", "patterns"), names: listOf(bytes, 10_000) },
+  shardListeners: {
+    id: uint32,
+    of: among("names", "channels", "patterns", "receivers"),
+    names: listOf(bytes, 10_000),
+  },
   post: { id: uint32, channel: key, format, payload: bytes, opClient: count, opSeq: count },
   relay: { channel: key, format, payload: bytes, opClient: count, opSeq: count },
   poll: {
