@@ -318,7 +318,7 @@ describe("SlotCopyJob", () => {
 
   test("copies a large slot in several replies, and looks for stale values in several steps", () => {
     const { node, store, done, pulls, advance } = makeCopy({ needed: () => 1 });
-    vi.spyOn(node("b").replica, "explainAbsence").mockReturnValue("gone");
+    forget(node("a"));
     const source = node("b").store;
     const keys = Array.from({ length: 9_000 }, (_, index) => `{k}${index}`);
     for (const key of keys) source.merge(SLOT, entry({ key, version: version(1) }), at(1).wallMs);
@@ -373,7 +373,7 @@ describe("SlotCopyJob", () => {
 
   test("drops only entries whose tombstones the source may have purged", () => {
     const { node, store, advance } = makeCopy({ needed: () => 1 });
-    vi.spyOn(node("b").replica, "explainAbsence").mockReturnValue("gone");
+    forget(node("a"));
     const now = at(10);
     store.merge(SLOT, entry({ key: "{k}forgotten", version: version(1) }), now.wallMs);
     store.merge(SLOT, entry({ key: "{k}newer", version: version(5) }), now.wallMs);
