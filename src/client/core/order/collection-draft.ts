@@ -76,7 +76,7 @@ export class CollectionDraft implements Draft {
     return tagsIn(creation ? { format: VALUE_FORMAT.msgpack, value: creation.metadata } : this.#base);
   }
 
-  get #isEmpty(): boolean {
+  #isEmpty(): boolean {
     return this.#known.size + this.#unknownCount === 0;
   }
 
@@ -87,10 +87,10 @@ export class CollectionDraft implements Draft {
 
   apply(step: Step): CallReply | undefined {
     // Only a node knows what remains of a hash whose fields have all expired.
-    if (this.#isEmpty && this.#base.found && this.#edited.length === 0) return undefined;
-    if (step.kind === "get") return this.#isEmpty ? MISS : this.#read(step);
+    if (this.#isEmpty() && this.#base.found && this.#edited.length === 0) return undefined;
+    if (step.kind === "get") return this.#isEmpty() ? MISS : this.#read(step);
     if (step.kind !== "write" || step.change.type !== "edit") return undefined;
-    return this.#isEmpty ? this.#create(step.change) : this.#edit(step.change);
+    return this.#isEmpty() ? this.#create(step.change) : this.#edit(step.change);
   }
 
   #create(edit: CollectionEdit): CallReply | undefined {
