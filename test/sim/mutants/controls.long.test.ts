@@ -55,7 +55,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "unlisted-versions": 28,
   "empty-histories": 2,
   "renewed-intents": 2,
-  "unannounced-cutoffs": 4,
+  "unannounced-cutoffs": 10,
   "ever-warm": 2,
   "stuck-outlived-ring": 2,
   "stuck-scaled-down": 2,
