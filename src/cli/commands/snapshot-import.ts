@@ -76,7 +76,7 @@ class ImportReport {
   readonly #skip: number;
   /** Number of the last processed line. All earlier lines have been processed too. */
   #done = 0;
-  /** The entries evicted during the import, whoever had written them; `undefined` if unknown. */
+  /** The entries evicted during the import, including those of other clients; `undefined` if unknown. */
   evicted: number | undefined;
 
   constructor(skip: number) {

@@ -1,5 +1,5 @@
 // Passwords for programs that must send theirs in clear text. Each is derived one-way from the cluster's
-// secret and is valid for one protocol, so whoever records it cannot join or change the cluster.
+// secret and is valid for one protocol, so an eavesdropper cannot join or change the cluster.
 
 import { createHash } from "node:crypto";
 import type { Grants } from "../../base/connection/acl-grants.ts";
