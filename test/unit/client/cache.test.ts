@@ -398,7 +398,7 @@ describe("Cache calls", () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) node.answer = () => undefined;
 
-    const calls = Array.from({ length: 100_001 }, () => cache.set("a", 1, { timeout: 100 }));
+    const calls = Array.from({ length: 100_001 }, (_, n) => cache.set(`key:${n}`, 1, { timeout: 100 }));
     const ends = await Promise.allSettled(calls);
 
     const last = ends.at(-1);
@@ -412,7 +412,7 @@ describe("Cache calls", () => {
   }, async () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) node.answer = () => undefined;
-    const calls = Array.from({ length: 100_000 }, () => cache.set("a", 1, { timeout: 1_000 }));
+    const calls = Array.from({ length: 100_000 }, (_, n) => cache.set(`key:${n}`, 1, { timeout: 1_000 }));
     const ends = Promise.allSettled(calls);
     const tryUntilLater = async (): Promise<boolean> => {
       let isLater = false;
