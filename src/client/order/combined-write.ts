@@ -1,8 +1,9 @@
 // Write combining. The writes of a key wait for each other, so a popular key would get one write per round
-// trip. Instead, the write whose turn has come takes the calls behind it along, in one of three ways:
+// trip. Instead, the write whose turn has come takes the calls behind it along, in one of four ways:
 //
 //   first call          requests                                   the other calls
 //   a plain set         the last value is set, or deleted          are applied to a copy of the value
+//   a delete            that delete                                are reads and deletes, and find nothing
 //   an increment        one increment by the sum                   are increments and reads
 //   any other write     a read, and a compare-and-set              are applied to a copy of what was read
 //
@@ -16,7 +17,7 @@ import type { CallReply } from "../core/contract/state-machine-types.ts";
 import type { EntryTags } from "../core/order/call-order.ts";
 import { CollectionDraft, needsAllMembers, selectionFor } from "../core/order/collection-draft.ts";
 import { type Step, usesVersion } from "../core/order/step.ts";
-import { type Draft, MISS, ValueDraft } from "../core/order/value-draft.ts";
+import { DELETE, type Draft, MISS, ValueDraft } from "../core/order/value-draft.ts";
 import { nothingWritten } from "../driver/call-errors.ts";
 import { outcomeIn } from "../driver/waiters.ts";
 
@@ -31,6 +32,8 @@ const EDIT_BYTES_MAX = 16_384;
 
 /** Versions count from 2025, and passed this number within its first days. */
 const UNUSED_VERSIONS = 2 ** 40;
+
+const UNCHANGED: CallReply = Object.freeze({ kind: "written", id: 0, outcome: false });
 
 export interface CombiningPorts {
   /** Whether no invalidation or clear must come before the call at this index, given the entry's tags. */
@@ -65,10 +68,12 @@ export function combine(steps: readonly Step[], ports: CombiningPorts): Combinat
     const run = () => ports.write(draft.change()!).then(() => replies); // the first call has changed it
     return replies.length > 1 ? { count: replies.length, run } : undefined;
   }
-  const summed = summedCount(steps, ports);
-  if (roundTripsOf(steps.slice(summed)) + 1 >= ROUND_TRIPS_MIN && summed < steps.length / 2)
+  const [count, write] = isDelete(steps[0]!)
+    ? [deletedCount(steps, ports), deleteOnce]
+    : [summedCount(steps, ports), addUp];
+  if (roundTripsOf(steps.slice(count)) + 1 >= ROUND_TRIPS_MIN && count < steps.length / 2)
     return { count: steps.length, run: () => compareAndSet(steps, ports) };
-  return summed > 1 ? { count: summed, run: () => addUp(steps.slice(0, summed), ports) } : undefined;
+  return count > 1 ? { count, run: () => write(steps.slice(0, count), ports) } : undefined;
 }
 
 function repliesOf(draft: Draft, steps: readonly Step[], ports: CombiningPorts): readonly CallReply[] {
@@ -99,14 +104,45 @@ function withVersions(replies: CallReply[], steps: readonly Step[]): readonly Ca
   return replies;
 }
 
-/** The round trips that the calls before the first plain set take one by one. Adjacent reads share one. */
+/** The round trips that the calls before the first plain set take. A read or a delete takes reads along. */
 function roundTripsOf(steps: readonly Step[]): number {
   let count = 0;
-  for (const [index, step] of steps.entries()) {
+  let leader: Step | undefined;
+  for (const step of steps) {
     if (isPlainSet(step)) break;
-    if (step.kind !== "get" || steps[index - 1]?.kind !== "get") count++;
+    if (leader !== undefined && (isDelete(leader) ? findsNothing(step) : isRead(leader) && isRead(step)))
+      continue;
+    leader = step;
+    count++;
   }
   return count;
+}
+
+function isRead(step: Step): boolean {
+  return step.kind === "get";
+}
+
+function isDelete(step: Step): boolean {
+  return step.kind === "write" && step.change.type === "delete";
+}
+
+/** Whether the call's result is known, and the key stays empty, if it follows a delete. */
+function findsNothing(step: Step): boolean {
+  if (step.kind !== "write") return isRead(step) || step.kind === "take";
+  return step.change.type === "delete" || step.change.type === "touch";
+}
+
+/** How many of the first calls one delete can answer. */
+function deletedCount(steps: readonly Step[], ports: CombiningPorts): number {
+  const end = steps.findIndex(
+    (step, index) => index > 0 && !(findsNothing(step) && ports.isClear(index, [])),
+  );
+  return end < 0 ? steps.length : end;
+}
+
+async function deleteOnce(steps: readonly Step[], ports: CombiningPorts): Promise<readonly CallReply[]> {
+  const deleted = await ports.write(DELETE);
+  return [deleted, ...steps.slice(1).map((step) => (step.kind === "write" ? UNCHANGED : MISS))];
 }
 
 function isPlainSet(step: Step): boolean {

@@ -19,7 +19,8 @@ export interface WaitingCallsPorts {
 
 export class WaitingCalls {
   readonly #ports: WaitingCallsPorts;
-  readonly #calls = new Set<OrderedCall>();
+  /** In no order. Each call knows its index, because adding to and deleting from a Set costs far more. */
+  readonly #calls: OrderedCall[] = [];
   #timer: NodeJS.Timeout | undefined;
   #timerMs = Number.POSITIVE_INFINITY;
   /** When idle timeouts last started again. */
@@ -30,16 +31,21 @@ export class WaitingCalls {
   }
 
   get size(): number {
-    return this.#calls.size;
+    return this.#calls.length;
   }
 
   add(call: OrderedCall): void {
-    this.#calls.add(call);
+    if (call.waitingIndex >= 0) return;
+    call.waitingIndex = this.#calls.push(call) - 1;
     this.#arm(this.deadlineOf(call));
   }
 
   delete(call: OrderedCall): void {
-    if (this.#calls.size > 0) this.#calls.delete(call);
+    if (call.waitingIndex < 0) return;
+    const last = this.#calls.pop()!; // it holds the call
+    if (last !== call) this.#calls[call.waitingIndex] = last;
+    last.waitingIndex = call.waitingIndex;
+    call.waitingIndex = -1;
   }
 
   /** Starts the call's timeout, unless it runs already. */
@@ -80,11 +86,17 @@ export class WaitingCalls {
     if (nowMs - this.#timerMs > LATE_MS_MAX) this.restartIdleTimeouts(nowMs);
     this.#timerMs = Number.POSITIVE_INFINITY;
     let nextMs = Number.POSITIVE_INFINITY;
-    // Newest first: the end of a call can start later ones, which may have expired too.
-    for (const call of [...this.#calls].reverse()) {
+    const expired: OrderedCall[] = [];
+    for (const call of this.#calls) {
       const deadlineMs = this.deadlineOf(call);
       if (deadlineMs > nowMs) nextMs = Math.min(nextMs, deadlineMs);
-      else if (this.#calls.delete(call)) this.#ports.expire(call);
+      else expired.push(call);
+    }
+    // Newest first: the end of a call can start later ones, which may have expired too.
+    for (const call of expired.sort((a, b) => b.ticket.number - a.ticket.number)) {
+      if (call.waitingIndex < 0) continue;
+      this.delete(call);
+      this.#ports.expire(call);
     }
     this.#arm(Math.max(nextMs, nowMs + SCAN_SPACING_MS));
   };
