@@ -7,7 +7,7 @@
 //      \-------> combined   in one write with the calls before it (`combined-write.ts`)
 //
 // Invariants:
-// 1. A call keeps its ticket for as long as a request for it is in flight, unless its caller cancels it.
+// 1. A call keeps its ticket for as long as a request for it is in flight, even if it is an aborted write.
 // 2. A call that fails while `waiting` or `checking` was not applied. One that is `combined` may be.
 // 3. The exception is a removal that times out there. It goes on without its caller, because a repeat would
 //    not remove what the earlier calls have yet to store.
@@ -73,7 +73,8 @@ export class OrderedCalls {
   /**
    * Makes a call, with one request or by `task`. Rejects with its error, or with the signal's reason.
    *
-   * @param task Does not run if a combined write answers the call.
+   * @param task Does not run if a combined write answers the call. Its limits lack the signal, which must
+   * not cancel a write.
    */
   call(step: Step, limits: OrderLimits, task?: Task): Promise<CallReply> {
     const { signal } = limits;
@@ -86,7 +87,7 @@ export class OrderedCalls {
         limits.timeoutMs,
         this.#onResult,
       );
-      call.task = task && ((own) => task({ ...own, signal }));
+      call.task = task;
       onAbort = () => {
         reject(signal?.reason);
         this.cancel([call]);
@@ -140,17 +141,24 @@ export class OrderedCalls {
     for (const call of calls) this.#wait(call);
   }
 
-  /** Ends calls without a result. Those that have started may still take effect. */
+  /** Ends calls without a result. A write that has been sent goes on, and keeps its turn until it is over. */
   cancel(calls: readonly OrderedCall[]): void {
-    const open = calls.filter(({ isSettled }) => !isSettled);
-    for (const call of open) {
+    const callIds: number[] = [];
+    for (const call of calls) {
+      if (call.isSettled) continue;
       call.isSettled = true;
       this.#waiting.delete(call);
-      // A combined write and a task go on, and end the call's turn when they are over.
-      if (call.phase !== "combined" && !(call.phase === "sent" && call.task)) this.#order.leave(call.ticket);
+      if (this.#goesOn(call)) continue;
+      callIds.push(call.callId);
+      this.#order.leave(call.ticket);
     }
-    this.#driver.cancel(open.map(({ callId }) => callId));
+    this.#driver.cancel(callIds);
     this.#startReady();
+  }
+
+  #goesOn({ phase, task, isWrite, callId }: OrderedCall): boolean {
+    if (phase !== "sent") return phase === "combined";
+    return task !== undefined || (isWrite && !this.#driver.core.isUnapplied(callId));
   }
 
   /**

@@ -38,6 +38,7 @@ test.each(times(ROUNDS, (index) => FIRST_SEED + index))(
 describe("a popular key", () => {
   const MIXES: Record<string, readonly ((cache: Cache, n: number) => Promise<unknown>)[]> = {
     "set, get and delete": [(c, n) => c.set("k", n), (c) => c.get("k"), (c) => c.delete("k")],
+    "delete and get": [(c) => c.delete("k"), (c) => c.get("k")],
     "set and getEntry": [(c, n) => c.set("k", n), (c) => c.getEntry("k")],
     "increment and get": [(c) => c.increment("k"), (c) => c.get("k")],
     "increment up and down, and touch": [
@@ -202,6 +203,25 @@ test("an aborted call that waits is not applied, and the next one runs", async (
   });
 
   expect(results).toEqual([true, "aborted", 1]);
+});
+
+test("a set replaces the effect of an aborted increment that has been sent", async () => {
+  const { own, other, wait } = await startScene();
+  const keys = times(20, (n) => `k${n}`);
+
+  await own(async (cache) => {
+    for (const key of keys) {
+      await cache.set(key, 1);
+      const abort = new AbortController();
+      const aborted = cache.increment(key, 1, { signal: abort.signal }).catch((reason) => reason);
+      abort.abort("aborted");
+      expect(await aborted).toBe("aborted");
+      await cache.set(key, 10);
+    }
+  });
+  await wait(2_000);
+
+  expect(await other((cache) => cache.getMany(keys))).toEqual(keys.map(() => 10));
 });
 
 test("close waits for the calls that wait for their turn", async () => {

@@ -107,6 +107,10 @@ export class CallTable {
     return this.#isClosed;
   }
 
+  isUnapplied(callId: number): boolean {
+    return this.#open.get(callId)?.applied === "no";
+  }
+
   deadline(): number {
     return Math.min(this.#alarms.deadline(), this.direct.deadline());
   }

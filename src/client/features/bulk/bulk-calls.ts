@@ -132,7 +132,8 @@ export class BulkCalls {
     await this.#context.order.call(
       { kind: "list", prefix: "" },
       this.#context.orderLimits(given),
-      async (limits) => {
+      async (own) => {
+        const limits = { ...own, signal: given.signal };
         await sweepSlots(this.#driver, limits, async (route) => {
           const reply = await this.#driver.call({ kind: "count", ...route }, limits);
           if (reply.kind === "counted") size += reply.count;
@@ -177,7 +178,7 @@ export class BulkCalls {
       const timeoutMs = bulk.isTotalTimeout
         ? Math.ceil(limits.deadlineMs - this.#driver.nowMs())
         : bulk.timeoutMs;
-      if (prefix === "") await clearAll(this.#runner, { ...bulk, timeoutMs });
+      if (prefix === "") await clearAll(this.#runner, { ...bulk, timeoutMs, signal: undefined });
       else await invalidate(this.#driver, { tags: [], prefixes: [prefix] }, limits);
       return DONE;
     });

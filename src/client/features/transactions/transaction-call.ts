@@ -60,12 +60,13 @@ function inAllTurns(
   task: (limits: CallLimits) => Promise<CallReply>,
 ): Promise<CallReply> {
   let waitingCount = steps.length;
+  let running: Promise<void> | undefined;
   const ended: Promise<CallReply> = new Promise((resolve, reject) => {
     const onTurn = async (own: CallLimits): Promise<CallReply> => {
-      if (--waitingCount === 0) task(own).then(resolve, reject);
+      if (--waitingCount === 0) running = task(own).then(resolve, reject);
       // The first turn can come before `ended` is assigned.
       await undefined;
-      return ended;
+      return ended.finally(() => running);
     };
     for (const step of steps) order.call(step, limits, onTurn).catch(reject);
   });
