@@ -32,6 +32,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   safety: NodeCore["safety"];
   noteOverflow?(table: BoundedTable): void;
   noteDelay?: NodeCore["noteDelay"];
+  isLoading?: NodeCore["isLoading"];
   giveBack?(value: Uint8Array): void;
   readonly lineage?: NodeCore["lineage"];
   readonly plannedChange?: NodeCore["plannedChange"];

@@ -363,6 +363,7 @@ export class NodeComponents {
       metrics: this.#requests,
       feed: (input) => this.#driver.feed(input),
       wallMs: () => this.#core.wallMs(readNow()),
+      isLoading: (key) => this.#core.isLoading?.(key) === true,
       tell: (member, message) => this.#peers.tell(member, message),
     });
   }

@@ -30,6 +30,7 @@ export interface TestNodeOptions
     | "data"
     | "snapshotEvery"
     | "logLevel"
+    | "redisUnordered"
   > {
   /** The secret that clients need. @default none, whatever RINGHOLD_SECRET says */
   readonly secret?: string | undefined;
@@ -68,12 +69,14 @@ export function resolveClusterPlan(options: TestClusterOptions): ClusterPlan {
     throw invalidOption("nodes", `an integer from 1 to ${NODES_MAX}`, nodes);
   if (typeof redis !== "boolean") throw invalidOption("redis", "true or false", redis);
   if (typeof relays !== "boolean") throw invalidOption("relays", "true or false", relays);
-  checkNames("node", node, [...FLAG_OPTIONS, "data", "secret"]);
+  checkNames("node", node, [...FLAG_OPTIONS, "data", "secret", "redisUnordered"]);
   if (Array.isArray(node.secret)) throw invalidOption("node.secret", "one secret", "a list");
-  resolveNodeOptions(node, () => "node-1");
+  const { redisUnordered } = resolveNodeOptions(node, () => "node-1");
+  if (redisUnordered && !redis) throw invalidOption("redis", "true when node.redisUnordered is set", redis);
   const nodeArguments = FLAG_OPTIONS.flatMap((name) =>
     node[name] === undefined ? [] : [`--${name.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`, `${node[name]}`],
   );
+  if (redisUnordered) nodeArguments.push("--redis-unordered");
   return { nodes, hasRelays: relays, hasRedis: redis, nodeArguments, dataDirectory: node.data };
 }
 

@@ -71,3 +71,20 @@ export function formatDuration(ms: number): string {
   if (ms < 120_000) return `${(ms / 1000).toFixed(1)} s`;
   return `${Math.round(ms / 60_000)} min`;
 }
+
+const SPAN_UNITS = [
+  [86_400, "days"],
+  [3_600, "h"],
+  [60, "min"],
+  [1, "s"],
+] as const;
+
+/** Formats a longer duration in up to two units, and never rounds up: `"90 s"`, `"2 days 13 h"`. */
+export function formatSpan(ms: number): string {
+  const seconds = Math.floor(Math.max(0, ms) / 1000);
+  const index = SPAN_UNITS.findIndex(([size]) => seconds >= 2 * size);
+  const [large, small] = index === -1 ? [] : SPAN_UNITS.slice(index);
+  if (large === undefined || small === undefined) return `${seconds} s`;
+  const rest = Math.floor((seconds % large[0]) / small[0]);
+  return `${Math.floor(seconds / large[0])} ${large[1]}${rest === 0 ? "" : ` ${rest} ${small[1]}`}`;
+}

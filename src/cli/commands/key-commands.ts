@@ -1,5 +1,5 @@
-// The commands that read and write keys: get, set (in set.ts), del, incr, ttl, touch, has, keys, size, clear
-// and locate. A command that finds its key absent exits with code 1.
+// The commands that read and write keys: get, set (in set.ts), del, incr, ttl, touch, has, keys, size, clear,
+// invalidate, locate and explain (in explain.ts). A command that finds its key absent exits with code 1.
 import { type Command, Option } from "commander";
 import { wallMs } from "../../io/time/clock.ts";
 import { type ConnectionOptions, withCache, withConnectionOptions } from "../connection.ts";
@@ -16,6 +16,7 @@ import {
   withReadMode,
   withWriteMode,
 } from "./client-command.ts";
+import { explainCommand } from "./explain.ts";
 import { setCommand } from "./set.ts";
 
 /** Returns the commands in the order in which `--help` lists them. */
@@ -50,9 +51,11 @@ export function keyCommands(): Command[] {
     ]).action(listKeys),
     clientCommand("size", "print the approximate number of keys").action(size),
     clearCommand(),
+    invalidateCommand(),
     clientCommand("locate <key>", "print a key's slot and the nodes that keep it, owner first").action(
       locate,
     ),
+    explainCommand(),
   ];
 }
 
@@ -163,6 +166,19 @@ function clear(options: ClearOptions): Promise<void> {
   return withCache(options, async (cache) => {
     await (prefix === undefined ? cache : cache.view(prefix)).clear();
     printResult(options, withoutUndefined({ cleared: true, prefix }), "OK");
+  });
+}
+
+/** A tag can cover as many entries as a prefix, so this chooses its cluster as strictly as `clear`. */
+function invalidateCommand(): Command {
+  const command = namedCommand("invalidate <tag...>", "delete the entries that have any of these tags");
+  return withConnectionOptions(command, () => "clears").action(invalidate);
+}
+
+function invalidate(tags: string[], options: ConnectionOptions): Promise<void> {
+  return withCache(options, async (cache) => {
+    await cache.invalidateTags(tags);
+    printResult(options, { invalidated: true, tags }, "OK");
   });
 }
 

@@ -90,6 +90,11 @@ export class LoadLeases {
     return this.#loads.size;
   }
 
+  /** Whether a client holds the key's lease. */
+  isLoading(key: string): boolean {
+    return this.#loads.get(key)?.holder !== undefined;
+  }
+
   claim(client: ClientHandle, request: ClaimRequest, now: Now): void {
     this.#heardMs.set(client, now.monoMs);
     this.#readAndDecide(client, request, now);

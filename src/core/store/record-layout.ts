@@ -34,7 +34,7 @@ import { SLOT_COUNT } from "../../base/ids.ts";
 import { DATABASE_COUNT } from "../../base/keys/redis-key-encoding.ts";
 import type { Entry, ValueFormat } from "../messages/values.ts";
 import type { PackedEntry } from "./packed-entry.ts";
-import type { EntryHead } from "./store.ts";
+import type { EntryHead, TombstoneCause } from "./store.ts";
 
 export const TOMBSTONE = 1 << 2;
 export const DEAD = 1 << 3;
@@ -50,10 +50,12 @@ export const GENERATIONS = 64;
 /**
  * Bit offset of the 2-bit field `reported`. Reads are reported to the other replicas, to delay eviction there
  * too. The field holds the store's report epoch (1 to 3) at the entry's last report, or 0 if a report is due.
- * Advancing the epoch makes the next read of every entry be reported.
+ * Advancing the epoch makes the next read of every entry be reported. A tombstone is not read, so there the
+ * field holds its cause, as an index into `TOMBSTONE_CAUSES`.
  */
 const REPORTED_SHIFT = 30;
 export const REPORT_EPOCHS = 3;
+const TOMBSTONE_CAUSES = ["copied", "deleted", "expired", "invalidated"] as const;
 const REPORTED_MASK = REPORT_EPOCHS << REPORTED_SHIFT;
 const OWNER_MASK = (-1 << SLOT_SHIFT) & ~REPORTED_MASK;
 const MUTABLE = DEAD | (USES_MAX << USES_SHIFT) | REPORTED_MASK;
@@ -262,7 +264,15 @@ export function reportedAt(words: Int32Array, at: number): number {
 }
 
 export function setReportedAt(words: Int32Array, at: number, epoch: number): void {
-  words[at] = (words[at]! & ~REPORTED_MASK) | (epoch << REPORTED_SHIFT);
+  if ((words[at]! & TOMBSTONE) === 0) words[at] = (words[at]! & ~REPORTED_MASK) | (epoch << REPORTED_SHIFT);
+}
+
+export function tombstoneCauseAt(words: Int32Array, at: number): TombstoneCause {
+  return TOMBSTONE_CAUSES[reportedAt(words, at)]!; // two bits
+}
+
+export function setTombstoneCauseAt(words: Int32Array, at: number, cause: TombstoneCause): void {
+  words[at] = (words[at]! & ~REPORTED_MASK) | (TOMBSTONE_CAUSES.indexOf(cause) << REPORTED_SHIFT);
 }
 
 export function versionAt(words: Int32Array, at: number): number {

@@ -361,9 +361,9 @@ export class RecordTable {
 
   /**
    * Stores an entry, replacing the record at address `put.replaced` if there is one. The caller must first
-   * make room: see {@link bytesFor}, {@link segmentsFor} and {@link SlotIndex.hasRoom}.
+   * make room: see {@link bytesFor}, {@link segmentsFor} and {@link SlotIndex.hasRoom}. Returns its address.
    */
-  put(put: Put): void {
+  put(put: Put): number {
     const { slot, hash, key, entry, replaced, patch } = put;
     const { value } = entry;
     const appended = patch && this.#appendPatch(put, patch);
@@ -413,6 +413,7 @@ export class RecordTable {
       if (appended === undefined) this.#markDead(replaced);
       else this.log.kill(replaced);
     }
+    return ref;
   }
 
   /** Adds the patch to the chunks of the replaced record, and returns the parts of the new record. */

@@ -35,6 +35,7 @@ import {
   compareVersions,
   invalidatedEntryOf,
   isExpired,
+  isInvalidation,
   isPrepared,
   isRecordKey,
   isSameVersion,
@@ -57,8 +58,10 @@ import {
   REPORT_EPOCHS,
   reportedAt,
   setReportedAt,
+  setTombstoneCauseAt,
   slotAt,
   TOMBSTONE,
+  tombstoneCauseAt,
   USES_MAX,
   usesAt,
   versionAt,
@@ -91,12 +94,14 @@ import {
   NO_WATCH,
   type Patch,
   type PurgeResult,
+  type Removal,
   type RemovalCause,
   type SlotPart,
   type Store,
   type StoreListener,
   type StoreStats,
   type StoreWatch,
+  type TombstoneCause,
   type WalkPosition,
 } from "./store.ts";
 import type { StoreJournal } from "./store-journal.ts";
@@ -265,6 +270,13 @@ export class SegmentStore implements Store {
     return ref === 0 ? undefined : this.#table.headOf(ref, key);
   }
 
+  removalOf(slot: Slot, key: string): Removal | undefined {
+    const ref = this.#find(slot, key);
+    if (ref === 0 || !this.#table.isTombstone(ref)) return undefined;
+    const [words, at] = [this.#log.wordsOf(ref), this.#log.wordOf(ref)];
+    return { cause: tombstoneCauseAt(words, at), atMs: dueAt(words, at) - this.#options.tombstoneTtlMs };
+  }
+
   get(slot: Slot, key: string, wallMs: number, select?: Uint8Array): Entry | undefined {
     this.#wallMs = wallMs;
     const ref = this.#find(slot, key);
@@ -334,7 +346,8 @@ export class SegmentStore implements Store {
       const dropAt = (isExpiredNow ? entry.expiresAt : wallMs) + this.#options.tombstoneTtlMs;
       const tombstone =
         entry.value === undefined || isExpiredNow ? tombstoneOf(entry) : invalidatedEntryOf(entry);
-      this.#storeTombstone({ slot, hash, entry: tombstone, held }, dropAt);
+      const cause = isExpiredNow ? "expired" : arrivedCauseOf(tombstone, options);
+      this.#storeTombstone({ slot, hash, entry: tombstone, held }, dropAt, cause);
       this.#journal?.stored(slot, tombstone);
       if (this.#watch.watches(slot)) this.#watch.changed(slot, entry);
       return STORED;
@@ -688,7 +701,7 @@ export class SegmentStore implements Store {
     return { queue: isCold || this.#reclaimer.ghosts.recall(hash) ? MAIN : SMALL, uses };
   }
 
-  #storeTombstone({ slot, hash, entry, held }: Arrival, dropAt: number): void {
+  #storeTombstone({ slot, hash, entry, held }: Arrival, dropAt: number, cause: TombstoneCause): void {
     const killed = this.#log.killed;
     const key = this.#key;
     const bytes = this.#table.bytesFor(entry, { keyBytes: key.length, valueBytes: 0, dueMs: dropAt });
@@ -702,7 +715,17 @@ export class SegmentStore implements Store {
       this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin }, entry);
       return;
     }
-    this.#table.put({ slot, hash, key, entry, queue: TOMBSTONES, uses: 0, dueMs: dropAt, replaced });
+    const ref = this.#table.put({
+      slot,
+      hash,
+      key,
+      entry,
+      queue: TOMBSTONES,
+      uses: 0,
+      dueMs: dropAt,
+      replaced,
+    });
+    setTombstoneCauseAt(this.#log.wordsOf(ref), this.#log.wordOf(ref), cause);
     this.#reclaimer.dropTombstonesBeyond(this.#tombstoneBytesMax);
   }
 
@@ -765,7 +788,8 @@ export class SegmentStore implements Store {
   #expire(ref: number, wallMs: number): void {
     this.#expirationsTotal++;
     const dueMs = this.#table.dueOf(ref);
-    this.#notifyGone(ref, dueMs !== 0 && dueMs <= wallMs ? "expire" : "delete");
+    const isDue = dueMs !== 0 && dueMs <= wallMs;
+    this.#notifyGone(ref, isDue ? "expire" : "delete");
     const words = this.#log.wordsOf(ref);
     const at = this.#log.wordOf(ref);
     const slot = slotAt(words, at) as Slot;
@@ -773,8 +797,14 @@ export class SegmentStore implements Store {
     const entry = this.#cutoffs.covers(ref, expired.key) ? invalidatedEntryOf(expired) : expired;
     this.#key.set(entry.key);
     const arrival = { slot, hash: hashAt(words, at), entry, held: ref };
-    this.#storeTombstone(arrival, wallMs + this.#options.tombstoneTtlMs);
+    const cause = isDue || entry === expired ? "expired" : "invalidated";
+    this.#storeTombstone(arrival, wallMs + this.#options.tombstoneTtlMs, cause);
   }
+}
+
+function arrivedCauseOf(tombstone: Entry, options: MergeOptions | undefined): TombstoneCause {
+  if (isInvalidation(tombstone)) return "invalidated";
+  return options?.cold === true ? "copied" : "deleted";
 }
 
 function storedKindOf(entry: Entry, isUpdate: boolean): StoredKind {

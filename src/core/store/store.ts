@@ -213,6 +213,15 @@ export interface StoredChange {
 /** Why the store removed a value without a client's write. `delete`: it was invalidated or was stale. */
 export type RemovalCause = "expire" | "evict" | "delete";
 
+/** How a tombstone came about. Replicas do not exchange that, so one that is `copied` has lost it. */
+export type TombstoneCause = "deleted" | "expired" | "invalidated" | "copied";
+
+export interface Removal {
+  readonly cause: TombstoneCause;
+  /** When the value expired, or else when this store removed it, in wall-clock ms. */
+  readonly atMs: number;
+}
+
 /** Is told when chosen keys are stored or removed, to emit key events. Must not call back into the store. */
 export interface KeyObserver {
   /** Whether the key is observed. The store checks this before it copies an entry for a notification. */
@@ -245,6 +254,8 @@ export interface Store {
   openCollection(slot: Slot, key: string): OpenCollection | undefined;
   /** Like {@link Store.peek}, without the value. */
   head(slot: Slot, key: string): EntryHead | undefined;
+  /** Why and when the key became a tombstone; `undefined` if it is none. */
+  removalOf(slot: Slot, key: string): Removal | undefined;
   /** The key's unexpired, possibly stale value; never a tombstone. Counts as a use for eviction. */
   get(slot: Slot, key: string, wallMs: number, select?: Uint8Array): Entry | undefined;
   /** A buffer from the pool for large values. It may hold old data. */

@@ -28,6 +28,7 @@ export function createDashboardApi(ports: DashboardApiPorts): DashboardApi {
     ...{ own, reports, lookup },
     cluster: (round) => reports.since(round),
     key: (key) => lookup.find(key),
+    copy: (key) => lookup.copyOf(key),
     search: (prefix) => search.find(prefix),
   };
 }

@@ -7,8 +7,10 @@ import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { ClientReply, GetReply, ScanReply } from "../../core/messages/replies.ts";
 import type { ClientRequest, ScanRequest } from "../../core/messages/requests.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { type CopyState, copyStateOf } from "../../core/read/key-state.ts";
 import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/shared/entry-metadata.ts";
 import type { Input } from "../../core/state-machine.ts";
+import type { Store } from "../../core/store/store.ts";
 import type { KeyReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
@@ -41,6 +43,8 @@ export interface KeyLookupPorts {
   readonly view: ClusterView;
   monoMs(): number;
   wallMs(): number;
+  store(): Store | undefined;
+  isLoading(key: string): boolean;
 }
 
 /** Sends the dashboard's reads to this node's state machine, and matches the replies to them. */
@@ -72,6 +76,14 @@ export class KeyLookup {
       return this.#reportOf(answer as GetReply);
     });
     return { ...place, ...found };
+  }
+
+  /** Reports what this node's own copy of the key holds. */
+  copyOf(key: string): CopyState {
+    const { wallMs, isLoading } = this.#ports;
+    const store = this.#ports.store();
+    if (store === undefined) return { state: "unknown" };
+    return copyStateOf(key, { store, wallMs: wallMs(), isLoading: isLoading(key), textOf });
   }
 
   /** Lists keys from one member's copy of some slots. */
@@ -126,12 +138,14 @@ export class KeyLookup {
       outcome: "found",
       version: reply.version,
       ttlMs: expiresAt === 0 ? 0 : Math.max(1, expiresAt - this.#ports.wallMs()),
-      tags: hasMetadata(reply.format, reply.value)
-        ? tagsOf(reply.value).map((tag) => Buffer.from(tag).toString())
-        : [],
+      tags: hasMetadata(reply.format, reply.value) ? tagsOf(reply.value).map(textOf) : [],
       format: collectionKindOf({ format, value }) ?? FORMATS[format],
       bytes: value.length,
       ...(isShown ? { value: Buffer.from(value).toString("base64") } : {}),
     };
   }
+}
+
+function textOf(utf8: Uint8Array): string {
+  return Buffer.from(utf8).toString();
 }

@@ -2,6 +2,7 @@
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
 import { type Grants, hasGrantedPrefix, mayUseKey } from "../../base/connection/acl-grants.ts";
+import type { CopyState } from "../../core/read/key-state.ts";
 import type { KeyReport, SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";
@@ -11,10 +12,13 @@ export interface PageSources {
   /** A `ClusterReport` as JSON. */
   cluster(sinceRound: number): Promise<string>;
   key(key: string): Promise<KeyReport>;
+  /** This node's own copy of a key, for `ringhold explain`. */
+  copy(key: string): CopyState;
   search(prefix: string): Promise<SearchReport>;
 }
 
 const TEXT = "text/plain; charset=utf-8";
+const API_PATHS = ["/page/cluster", "/page/key", "/page/copy", "/page/search"];
 
 /** Answers a dashboard route; `undefined` for any other path. */
 export async function pageAnswer(
@@ -36,7 +40,7 @@ export async function pageAnswer(
       },
     };
   }
-  if (path !== "/page/cluster" && path !== "/page/key" && path !== "/page/search") return undefined;
+  if (!API_PATHS.includes(path)) return undefined;
   // Reject cross-site requests, which browsers mark in this header.
   const { "sec-fetch-site": site = "none" } = headers;
   if (site !== "same-origin" && site !== "none")
@@ -49,7 +53,14 @@ export async function pageAnswer(
   if (path === "/page/cluster")
     return json(withGrantedKeys(await sources.cluster(Number(asked.get("since")) || 0), access.grants));
   if (path === "/page/search") return await searchAnswer(asked.get("prefix") ?? "", access.grants, sources);
-  return await keyAnswer(asked.get("key") ?? "", access.grants, sources);
+  const key = asked.get("key") ?? "";
+  if (key === "" || Buffer.byteLength(key) > KEY_BYTES_MAX)
+    return {
+      status: 400,
+      type: TEXT,
+      body: `Missing or invalid key: pass ?key=... with 1 to ${KEY_BYTES_MAX} bytes\n`,
+    };
+  return await (path === "/page/key" ? keyAnswer : copyAnswer)(key, access.grants, sources);
 }
 
 /** Removes the keys and prefixes of other users from a `ClusterReport` in JSON. */
@@ -78,15 +89,14 @@ async function searchAnswer(
 }
 
 async function keyAnswer(key: string, grants: Grants | undefined, sources: PageSources): Promise<Answer> {
-  if (key === "" || Buffer.byteLength(key) > KEY_BYTES_MAX)
-    return {
-      status: 400,
-      type: TEXT,
-      body: `Missing or invalid key: pass ?key=... with 1 to ${KEY_BYTES_MAX} bytes\n`,
-    };
   if (!mayUseKey(grants, "read", key))
     return json(JSON.stringify({ key, slot: 0, replicas: [], outcome: "forbidden" } satisfies KeyReport));
   return json(JSON.stringify(await sources.key(key)));
+}
+
+function copyAnswer(key: string, grants: Grants | undefined, sources: PageSources): Answer {
+  if (mayUseKey(grants, "read", key)) return json(JSON.stringify(sources.copy(key)));
+  return { status: 403, type: TEXT, body: "This user may not read the key\n" };
 }
 
 function json(body: string): Answer {

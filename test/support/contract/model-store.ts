@@ -36,6 +36,7 @@ export type BasicStore = Omit<
   | "mergePacked"
   | "versionsAbove"
   | "largestHeads"
+  | "removalOf"
   | "unevictableUsage"
   | "eviction"
   | "isUnevictable"

@@ -63,7 +63,7 @@ test.each([
   remember();
   end();
 
-  for (const line of ["clear --yes", "clear --prefix o", "del owner"])
+  for (const line of ["clear --yes", "clear --prefix o", "del owner", "invalidate t"])
     expect(await within("src", line)).toMatchObject({
       ...{ code: 2, stdout: "" },
       stderr: expect.stringMatching(`^error: Nothing was changed.* --server ${DEFAULT}\n$`),
@@ -76,15 +76,16 @@ test.each([
   expect(await within("src", `clear --yes --server ${DEFAULT}`)).toMatchObject({ code: 0, stderr: "" });
 });
 
-test("a repository within the project uses the default address, except for clear", async () => {
+test("a repository within the project uses the default address, except for clear and invalidate", async () => {
   remember();
   mkdirSync(join(root, "other", ".git"), { recursive: true });
 
   expect(await within("other/src", "get owner")).toMatchObject({ stdout: "shop\n", stderr: "" });
-  expect(await within("other/src", "clear --yes")).toMatchObject({
-    code: 2,
-    stderr: expect.stringContaining(`--server ${DEFAULT}`),
-  });
+  for (const line of ["clear --yes", "invalidate t"])
+    expect(await within("other/src", line)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(`--server ${DEFAULT}`),
+    });
   expect(await within("other/src", "del owner")).toMatchObject({ code: 0, stdout: "1\n" });
 });
 
@@ -101,6 +102,7 @@ test.each([
   ...[
     "clear --yes",
     "del owner",
+    "invalidate t",
     "set owner me",
     "incr n",
     "touch owner 1",

@@ -18,6 +18,8 @@ const COMMANDS = [
   "status",
   "doctor --for 1ms",
   "ring",
+  "explain k",
+  "invalidate t",
   "dashboard --print",
   "snapshot write",
   "member set n1 --weight 2",
@@ -30,7 +32,10 @@ async function startSecured(context: TestContext) {
   const [listen = ""] = await newAddresses(1);
   const relay = await recordingRelay(context, listen);
   const usersFile = join(folder, "users.json");
-  const operator = userEntry("operator", [USER_SECRET], { classes: ["admin", "cluster"], prefixes: [""] });
+  const operator = userEntry("operator", [USER_SECRET], {
+    classes: ["read", "delete", "admin", "cluster"],
+    prefixes: [""],
+  });
   writeFileSync(usersFile, JSON.stringify({ users: [operator] }));
   const addresses = { listen, advertise: relay.address, redis: "127.0.0.1:0" };
   const node = await startNode({

@@ -10,6 +10,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { identifyProcess, processState } from "../../../../src/io/os/os-process.ts";
 import { StateDirectory } from "../../../../src/local/state-directory.ts";
 import { startCluster } from "../../../../src/testing/index.ts";
+import { resolveClusterPlan } from "../../../../src/testing/options.ts";
 import { COMMAND, ROOT } from "../../../support/ensure-built.ts";
 
 /** Other test files load the machine. The availability tests use the default timeout. */
@@ -108,6 +109,7 @@ test("calls reject with a code for a wrong argument, a killed node and a stopped
 test.each([
   ["nodes", { nodes: 0 }],
   ["redis", { redis: 6379 }],
+  ["redis", { node: { redisUnordered: true } }],
   ["count", { count: 3 }],
   ["memory", { node: { memory: "lots" } }],
   ["listen", { node: { listen: "127.0.0.1:7400" } }],
@@ -116,6 +118,15 @@ test.each([
     code: "ERR_INVALID_OPTION",
     details: { option },
   });
+});
+
+test("startCluster starts its nodes with --redis-unordered for node.redisUnordered", async () => {
+  const options = { nodes: 1, redis: true, node: { redisUnordered: true } };
+
+  await using cluster = await startCluster(options);
+
+  expect(resolveClusterPlan(options).nodeArguments).toEqual(["--redis-unordered"]);
+  expect(cluster.redisUrls).toHaveLength(1);
 });
 
 test("startCluster rejects with the log of a node that cannot start", async () => {

@@ -1,7 +1,13 @@
 // Tests the parsing of durations and sizes, with tables of valid and invalid inputs.
 
 import { describe, expect, test } from "vitest";
-import { formatBytes, formatDuration, parseBytes, parseDurationMs } from "../../../../src/base/text/units.ts";
+import {
+  formatBytes,
+  formatDuration,
+  formatSpan,
+  parseBytes,
+  parseDurationMs,
+} from "../../../../src/base/text/units.ts";
 
 describe("parseDurationMs", () => {
   test.each([
@@ -92,4 +98,15 @@ describe("formatDuration", () => {
   ])("writes %d ms as %j", (ms, expected) => {
     expect(formatDuration(ms)).toBe(expected);
   });
+});
+
+test.each([
+  [-1, "0 s"],
+  [119_999, "119 s"],
+  [150_000, "2 min 30 s"],
+  [900_000, "15 min"],
+  [9_000_000, "2 h 30 min"],
+  [61 * 3_600_000, "2 days 13 h"],
+])("formatSpan shows %i ms as %s", (ms, expected) => {
+  expect(formatSpan(ms)).toBe(expected);
 });

@@ -352,6 +352,7 @@ describe("createHttpServer", () => {
 
 describe("The dashboard", () => {
   const sources: PageSources = {
+    copy: () => ({ state: "deleted" }),
     cluster: async (round) => JSON.stringify({ round }),
     key: async (key) => ({ key, slot: 1, replicas: ["n1"], outcome: "absent" }),
     search: async (prefix) => ({ keys: [`${prefix}found`], hasMore: false }),
@@ -416,6 +417,24 @@ describe("The dashboard", () => {
 
     expect((await look("eve:1"))?.body).toContain("absent");
     expect((await look("bob:1"))?.body).toContain("forbidden");
+  });
+
+  test.each([
+    ["eve:1", 200],
+    ["bob:1", 403],
+  ])("answers a user's question for the state of %s with %i", async (key, status) => {
+    const access = {
+      user: "eve",
+      grants: { classes: ["admin", "read"], prefixes: ["eve:"] },
+      provedBy: [],
+    } as const;
+
+    const answer = await pageAnswer(
+      { path: "/page/copy", query: `key=${key}`, headers: {}, access },
+      sources,
+    );
+
+    expect(answer?.status).toBe(status);
   });
 
   test.each([

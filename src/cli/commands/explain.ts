@@ -1,0 +1,94 @@
+// `ringhold explain KEY`: asks each replica of a key what it holds, and says why the key hits or misses.
+
+import type { Command } from "commander";
+import { escapeControls } from "../../base/text/escape-controls.ts";
+import { renderTable } from "../../base/text/text-table.ts";
+import { formatSpan } from "../../base/text/units.ts";
+import type { CopyState, KeyState } from "../../core/read/key-state.ts";
+import { wallMs } from "../../io/time/clock.ts";
+import { type ConnectionOptions, httpOptions, withCache } from "../connection.ts";
+import { describeError } from "../errors.ts";
+import { printResult } from "../output/output.ts";
+import { clientCommand } from "./client-command.ts";
+
+type Answered = { readonly id: string } & CopyState;
+type Replica = Answered | { readonly id: string; readonly error: string };
+
+/** Each sentence gets the phrases for the state's start and end, which may be empty. */
+const SENTENCES: Readonly<Record<KeyState, (ago: string, left: string) => string>> = {
+  present: (ago, left) => `the value was written${ago}, and ${left ? `is fresh${left}` : "has no TTL"}`,
+  stale: (ago, left) => `its TTL ended${ago}. Only getOrSet still returns the value,${left}`,
+  empty: (ago, left) => `a loader found nothing${ago}, and getOrSet remembers that${left}`,
+  expired: (ago) => `its time ran out${ago}`,
+  deleted: (ago) => `a client deleted it${ago}`,
+  invalidated: () => "one of its tags was invalidated, or its prefix was cleared",
+  loading: (ago) => `a client began to load it${ago}`,
+  "not-loaded": (ago) =>
+    `a load began${ago}, but failed, found nothing or returned a value that was not stored`,
+  "in-transaction": () => "a transaction is changing it",
+  unknown: () => "it was never written, was evicted or cleared, or the replicas have forgotten its removal",
+};
+
+export function explainCommand(): Command {
+  return clientCommand("explain <key>", "say why a key misses, and print each replica's version").action(
+    explain,
+  );
+}
+
+function explain(key: string, options: ConnectionOptions): Promise<void> {
+  return withCache(options, async (cache) => {
+    const { decisiveCopyOf } = await import("../../core/read/key-state.ts");
+    const { slot, replicas: ids } = cache.locate(key);
+    const addresses = new Map(cache.topology().members.map(({ id, address }) => [id, address]));
+    // The client's ring consists of its members.
+    const replicas = await Promise.all(
+      ids.map((id) => ask({ id, address: addresses.get(id)! }, key, options)),
+    );
+    const copy = decisiveCopyOf(replicas.filter((each): each is Answered => "state" in each));
+    if (copy === undefined)
+      throw new Error(
+        `No replica answered: ${replicas.flatMap((each) => ("error" in each ? each.error : [])).join("; ")}`,
+      );
+    const { id: _, ...newest } = copy;
+    const reason = reasonOf(copy, wallMs());
+    const tags = copy.tags === undefined ? [] : [escapeControls(`tags: ${copy.tags.join(", ")}`)];
+    const table = renderTable(
+      [{ title: "replica" }, { title: "version" }, { title: "state" }],
+      replicas.map(rowOf),
+    );
+    printResult(
+      options,
+      { key, slot, ...newest, reason, replicas },
+      `${copy.state}: ${reason}`,
+      ...tags,
+      "",
+      ...table,
+    );
+  });
+}
+
+async function ask(
+  { id, address }: Readonly<Record<"id" | "address", string>>,
+  key: string,
+  options: ConnectionOptions,
+): Promise<Replica> {
+  const { httpGet } = await import("../../local/node-http.ts");
+  try {
+    const path = `/page/copy?${new URLSearchParams({ key })}`;
+    const { status, body } = await httpGet(address, path, httpOptions(options));
+    if (status === 200) return { id, ...(JSON.parse(body) as CopyState) };
+    return { id, error: `${address}: ${status === 404 ? "runs an older release: upgrade it" : body.trim()}` };
+  } catch (error) {
+    return { id, error: describeError(error).message };
+  }
+}
+
+function reasonOf({ state, since, until }: CopyState, nowMs: number): string {
+  const ago = since === undefined ? "" : ` ${formatSpan(nowMs - since)} ago`;
+  return SENTENCES[state](ago, until === undefined ? "" : ` for another ${formatSpan(until - nowMs)}`);
+}
+
+function rowOf(replica: Replica): readonly string[] {
+  if ("error" in replica) return [replica.id, "-", escapeControls(`no answer (${replica.error})`)];
+  return [replica.id, String(replica.version ?? "-"), replica.state];
+}

@@ -1,0 +1,83 @@
+// Says why a key misses, for `ringhold explain`: the state of one replica's copy, and the state that follows
+// from the copies of all replicas.
+
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { wallMsOf } from "../cluster/hybrid-clock.ts";
+import { emptyAtOf } from "../collections/collection-format.ts";
+import type { Entry } from "../messages/values.ts";
+import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
+import {
+  freshUntil,
+  hasMetadata,
+  isLoadPlaceholder,
+  isNegativeOrPlaceholder,
+  tagsOf,
+} from "../shared/entry-metadata.ts";
+import { isExpired, isFresh, isPrepared } from "../store/entry.ts";
+import type { Store } from "../store/store.ts";
+import { HEAD } from "../store/value-head.ts";
+
+/** Replicas can hold one version in different states. The earlier state in this list then knows more. */
+const STATES = [
+  ...(["loading", "not-loaded", "in-transaction", "invalidated", "expired", "deleted"] as const),
+  ...(["stale", "empty", "present", "unknown"] as const),
+];
+
+/** `not-loaded`: a load has ended and stored nothing. `empty`: a negative cache entry. */
+export type KeyState = (typeof STATES)[number];
+
+/** What one replica holds under a key. Times are Unix ms. */
+export interface CopyState {
+  readonly state: KeyState;
+  /** Missing if the replica has no entry. */
+  readonly version?: number;
+  /** When the key entered this state, if the replica knows. */
+  readonly since?: number;
+  /** When this state ends by itself. */
+  readonly until?: number;
+  readonly tags?: readonly string[];
+}
+
+export interface KeyStateParts {
+  readonly store: Pick<Store, "peek" | "removalOf">;
+  readonly wallMs: number;
+  /** Whether this replica has granted a load lease that is still held. */
+  readonly isLoading: boolean;
+  textOf(utf8: Uint8Array): string;
+}
+
+/** Returns the state of this replica's copy. It does not count as a use of the key. */
+export function copyStateOf(key: string, parts: KeyStateParts): CopyState {
+  const slot = slotOfKey(key);
+  const entry = parts.store.peek(slot, key, HEAD);
+  if (entry === undefined) return { state: "unknown" };
+  const { version, format, value } = entry;
+  if (value !== undefined) {
+    const tags = hasMetadata(format, value) ? tagsOf(value).map(parts.textOf) : [];
+    return { ...valueStateOf(entry, parts), version, ...(tags.length > 0 && { tags }) };
+  }
+  const { cause, atMs = 0 } = parts.store.removalOf(slot, key) ?? {};
+  if (cause === "expired") return { state: cause, version, since: atMs };
+  // A rule is applied lazily, so the time of the removal is not that of the invalidation.
+  if (cause === "invalidated") return { state: cause, version };
+  if (cause === "deleted" && format !== FOUND_NOTHING)
+    return { state: cause, version, since: wallMsOf(version) };
+  return { state: "unknown", version };
+}
+
+function valueStateOf(entry: Entry, { wallMs, isLoading }: KeyStateParts): CopyState {
+  if (isPrepared(entry)) return { state: "in-transaction" };
+  const since = wallMsOf(entry.version);
+  if (isLoadPlaceholder(entry)) return { state: isLoading ? "loading" : "not-loaded", since };
+  if (isExpired(entry, wallMs)) return { state: "expired", since: entry.expiresAt };
+  if (wallMs >= emptyAtOf(entry)) return { state: "expired", since: emptyAtOf(entry) };
+  const until = freshUntil(entry);
+  if (!isFresh(entry, wallMs)) return { state: "stale", since: until, until: entry.expiresAt };
+  return { state: isNegativeOrPlaceholder(entry) ? "empty" : "present", since, ...(until > 0 && { until }) };
+}
+
+/** Returns the copy that explains the key: the newest. `undefined` without any. */
+export function decisiveCopyOf<Copy extends CopyState>(copies: readonly Copy[]): Copy | undefined {
+  const rankOf = ({ state }: CopyState): number => STATES.indexOf(state);
+  return [...copies].sort((a, b) => (b.version ?? 0) - (a.version ?? 0) || rankOf(a) - rankOf(b))[0];
+}
