@@ -21,6 +21,7 @@ export type {
 export type { CacheStats } from "./client/calls/client-stats.ts";
 export type { ClusterMember, ClusterTopology } from "./client/calls/cluster-topology.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/calls/options.ts";
+export type { RateLimitOptions, RateLimitResult } from "./client/calls/rate-limit.ts";
 export type { CacheEntry } from "./client/calls/single-reads.ts";
 export type { Counter } from "./client/calls/single-writes.ts";
 export { connect } from "./client/connect.ts";

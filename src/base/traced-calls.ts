@@ -5,7 +5,7 @@
 export const TRACED_CALLS = [
   ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
   ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
-  ...(["transaction", "lock", "publish", "ping"] as const),
+  ...(["rateLimit", "transaction", "lock", "publish", "ping"] as const),
 ];
 
 /** Methods of collections, by the method of `Cache` that returns the collection. Named like `hash.get`. */

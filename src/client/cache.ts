@@ -38,6 +38,7 @@ import { creationMetadata } from "./calls/encode-with-metadata.ts";
 import { resolveKeep } from "./calls/keep-options.ts";
 import { PerKeyWaitQueues } from "./calls/per-key-wait-queues.ts";
 import { ping } from "./calls/ping.ts";
+import type { RateLimitOptions, RateLimitResult } from "./calls/rate-limit.ts";
 import { type CacheEntry, SingleReads } from "./calls/single-reads.ts";
 import { type Counter, SingleWrites } from "./calls/single-writes.ts";
 import type { ClientDriver } from "./driver/client-driver.ts";
@@ -370,6 +371,20 @@ export class Cache<V = unknown> {
   increment(key: string, by?: number, options?: IncrementOptions | Ttl): Promise<number>;
   increment(key: string, by = 1, options?: IncrementOptions | Ttl): Promise<number | Counter> {
     return this.#writes.increment(key, by, options);
+  }
+
+  /**
+   * Takes tokens from the key's token bucket, if it has enough. The key's replicas decide atomically, on the
+   * cluster's clock. A bucket starts full, is evicted last, and expires when it is full again.
+   *
+   * @throws {CacheError} ERR_WRONG_TYPE when the key holds something else
+   * @example
+   * ```ts
+   * const { allowed, retryAfterMs } = await cache.rateLimit("rate:ada", { limit: 100, per: "1m" });
+   * ```
+   */
+  rateLimit(key: string, options: RateLimitOptions): Promise<RateLimitResult> {
+    return this.#writes.rateLimit(key, options);
   }
 
   /**

@@ -7,6 +7,7 @@ import {
   DECIDED_OPERATIONS_MAX,
   MEMBERS_MAX,
   PULLED_RECORDS_MAX,
+  RATE_LIMIT_CALLS_MAX,
   STORED_VERSIONS_MAX,
 } from "../core/messages/limits.ts";
 import type {
@@ -39,6 +40,7 @@ import type {
   CollectionEdit,
   Condition,
   Entry,
+  RateLimitChange,
   ReadMode,
   ReadScope,
   TransactionItem,
@@ -247,6 +249,13 @@ const changeEdit = struct<Omit<CollectionEdit, "type">>({
   ttlMs: millis,
   metadata: value,
 });
+const changeRateLimit = struct<Omit<RateLimitChange, "type">>({
+  limit: positive,
+  perMs: positive,
+  burst: positive,
+  costs: list(count, RATE_LIMIT_CALLS_MAX),
+  metadata: bytes,
+});
 const changeReserve = struct<{ holdMs: number }>({ holdMs: millis });
 
 const transactionItem = struct<TransactionItem>({ key, ...putFields, isRead: bool });
@@ -262,6 +271,7 @@ export const change: Field<Change> = {
     if (value.type === "commit") return [6, transactionItems.pack(value.items)];
     if (value.type === "edit") return [10, changeEdit.pack(value)];
     if (value.type === "reserve") return [11, changeReserve.pack(value)];
+    if (value.type === "rateLimit") return [14, changeRateLimit.pack(value)];
     if (value.wantsExpiry)
       return [13, [value.by, value.ttlMs, value.isPinned === true, value.metadata ?? null]];
     const { metadata } = value;
@@ -287,6 +297,7 @@ export const change: Field<Change> = {
     if (raw[0] === 6) return { type: "commit", items: transactionItems.parse(raw[1]) };
     if (raw[0] === 10) return { type: "edit", ...changeEdit.parse(raw[1]) };
     if (raw[0] === 11) return { type: "reserve", ...changeReserve.parse(raw[1]) };
+    if (raw[0] === 14) return { type: "rateLimit", ...changeRateLimit.parse(raw[1]) };
     check(raw[0] === 1 && raw[1] === null, "a known change");
     return { type: "delete" };
   },
@@ -295,6 +306,7 @@ export const change: Field<Change> = {
     else if (value.type === "put") changePut.weigh?.(value, cost);
     else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
     else if (value.type === "edit") changeEdit.weigh?.(value, cost);
+    else if (value.type === "rateLimit") changeRateLimit.weigh?.(value, cost);
     else if (value.type === "increment" && value.metadata !== undefined) bytes.weigh?.(value.metadata, cost);
     // Other kinds of write have only fixed-size fields, which `costOf` in `schema.ts` already allows for.
   },

@@ -12,8 +12,13 @@ const WRONG_TYPE = "ERR_WRONG_TYPE";
 
 type Kind = "hash" | "set" | "sortedSet";
 
+/** A token bucket that takes years to refill. */
+interface Bucket {
+  readonly taken: number;
+}
+
 interface Entry {
-  readonly value: number | string | Map<string, number>;
+  readonly value: number | string | Map<string, number> | Bucket;
   readonly kind?: Kind;
   readonly tags: readonly string[];
   readonly expires: boolean;
@@ -59,6 +64,7 @@ class Program {
     const groups = [
       this.#valueCalls(),
       this.#counterCalls(),
+      this.#rateLimitCalls(),
       ...KINDS.map((kind) => this.#collectionCalls(kind)),
     ];
     const [wide, awaited] = [this.#wideCalls(), this.#awaitedCalls()];
@@ -109,7 +115,7 @@ class Program {
 
   #valueOf(key: string) {
     const value = this.#model.get(key)?.value;
-    return value instanceof Map ? "collection" : value;
+    return value instanceof Map ? "collection" : typeof value === "object" ? "bucket" : value;
   }
 
   #removeIf(isRemoved: (key: string, entry: Entry) => boolean) {
@@ -177,6 +183,26 @@ class Program {
       increment: (key) => [this.#cache.increment(key), this.#add(key, 1)],
       get: (key) => [this.#cache.get(key).then(plain), this.#valueOf(key)],
     };
+  }
+
+  #rateLimitCalls(): Calls {
+    const take =
+      (burst: number, tags: readonly string[]) =>
+      (key: string): Made => {
+        const cost = this.#prng.pick([0, 1, 1, 1, 2, 5, 50])!;
+        const actual = this.#cache
+          .view(key.slice(0, 2), { tags })
+          .rateLimit(key.slice(2), { limit: 1, per: 2 ** 40, burst, cost })
+          .then(({ allowed, remaining }) => [allowed, remaining]);
+        const entry = this.#model.get(key) ?? { value: { taken: 0 }, tags, expires: true };
+        if (typeof entry.value !== "object" || entry.value instanceof Map) return [actual, WRONG_TYPE];
+        const tokens = Math.max(0, burst - entry.value.taken);
+        if (cost > tokens) return [actual, [false, tokens]];
+        this.#store(key, { ...entry, value: { taken: burst - tokens + cost }, expires: true }, cost > 0);
+        return [actual, [true, tokens - cost]];
+      };
+    const [usual, other, tagged] = [take(30, []), take(20, []), take(30, TAGS.slice(0, 1))];
+    return { rateLimit: usual, again: usual, onceMore: usual, otherLimit: other, taggedLimit: tagged };
   }
 
   #collectionCalls(kind: Kind): Calls {
@@ -274,7 +300,8 @@ type Calls = Readonly<Record<string, (key: string, serial: number) => Made>>;
 type Handle = Record<string, (...operands: unknown[]) => Promise<unknown>>;
 type CollectionCall = (handle: Handle, members: Map<string, number>, operands: [string, number]) => Made;
 
-const plain = (value: unknown) => (typeof value === "object" ? "collection" : value);
+const plain = (value: unknown) =>
+  typeof value === "object" ? "collection" : String(value).startsWith("bucket:") ? "bucket" : value;
 const put = (members: Map<string, number>, member: string, value: number) =>
   -members.size + members.set(member, value).size;
 const ranked = (members: Map<string, number>) =>

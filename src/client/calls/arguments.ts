@@ -179,6 +179,7 @@ export const OPTION_NAMES = {
   set: [...WRITE_NAMES, ...KEEP_NAMES, "keepTtl", "ifAbsent", "ifPresent", "ifVersion"],
   delete: [...WRITE_NAMES, "ifVersion"],
   increment: [...WRITE_NAMES, "ttl", "pinned", "evictLast", "withExpiry"],
+  rateLimit: [...CALL_NAMES, "limit", "per", "burst", "cost"],
   setMany: [...WRITE_NAMES, ...KEEP_NAMES],
   getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near", "onError", "waitUntil"],
   view: [...KEEP_NAMES, "near"],

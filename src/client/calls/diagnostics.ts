@@ -17,7 +17,15 @@ export interface CallEvent {
 const channel = tracingChannel<unknown, CallEvent>("ringhold:call");
 
 /** These frequent calls complete their errors themselves, which saves a promise when they succeed. */
-const SELF_DESCRIBING: readonly string[] = ["get", "getEntry", "getOrSet", "has", "set", "increment"];
+const SELF_DESCRIBING: readonly string[] = [
+  "get",
+  "getEntry",
+  "getOrSet",
+  "has",
+  "set",
+  "increment",
+  "rateLimit",
+];
 
 type Method = (this: object, ...args: unknown[]) => Promise<unknown>;
 

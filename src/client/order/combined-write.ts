@@ -5,6 +5,7 @@
 //   a plain set         the last value is set, or deleted          are applied to a copy of the value
 //   a delete            that delete                                are reads and deletes, and find nothing
 //   an increment        one increment by the sum                   are increments and reads
+//   a rate limit        one write with all costs                   have the same limit
 //   any other write     a read, and a compare-and-set              are applied to a copy of what was read
 //
 // All calls take effect at the instant of that one write, so their order holds for other clients too.
@@ -20,6 +21,7 @@ import { type Step, usesVersion } from "../core/order/step.ts";
 import { DELETE, type Draft, MISS, ValueDraft } from "../core/order/value-draft.ts";
 import { nothingWritten } from "../driver/call-errors.ts";
 import { outcomeIn } from "../driver/waiters.ts";
+import { leadingRateLimits, rateLimitOf, takeAll } from "./combined-rate-limit.ts";
 
 /** A compare-and-set takes two round trips, and five after a conflict. It must replace at least this many. */
 const ROUND_TRIPS_MIN = 4;
@@ -55,13 +57,20 @@ export function isCombinable(step: Step): boolean {
   if (step.kind !== "write") return step.kind === "get" || step.kind === "take";
   const { change } = step;
   if (change.type === "edit") return change.members.length <= EDIT_BYTES_MAX;
-  return ["set", "delete", "touch", "increment"].includes(change.type);
+  return ["set", "delete", "touch", "increment", "rateLimit"].includes(change.type);
 }
 
 /**
  * Plans one write for the calls of a key, of which the first is a write; `undefined` if that gains nothing.
  */
 export function combine(steps: readonly Step[], ports: CombiningPorts): Combination | undefined {
+  // Only a node can decide a rate limit, by the cluster's clock.
+  const limited = steps.findIndex(rateLimitOf);
+  if (limited > 0) return combine(steps.slice(0, limited), ports);
+  if (limited === 0) {
+    const changes = leadingRateLimits(steps, (index) => ports.isClear(index, undefined));
+    return changes.length > 1 ? { count: changes.length, run: () => takeAll(changes, ports) } : undefined;
+  }
   if (isPlainSet(steps[0]!)) {
     const draft = new ValueDraft(undefined, ports.wallMs());
     const replies = repliesOf(draft, steps, ports);

@@ -10,6 +10,7 @@ import { wantsExpiry } from "../messages/values.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
+import { isUnapplied } from "../replica/compute-write-effect.ts";
 import { tagsIn } from "../replica/derived-writes.ts";
 import { freshUntil } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -119,7 +120,9 @@ export class WriteResponder {
     // wrong.
     const latest = repeats.reduce((a, b) => (b.request.attempt > a.request.attempt ? b : a));
     const isNothingDone =
-      result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
+      result.status === "ok"
+        ? isUnapplied(running.request.change, result.outcome)
+        : result.applied === "no" && !result.elsewhere;
     const isOpen = isNothingDone && latest.request.attempt > running.request.attempt;
     for (const repeat of repeats) if (!isOpen || repeat !== latest) this.#sendResult(repeat, result, now);
     if (isOpen) this.coordinate(latest.request, slot, latest.replyTo, now);

@@ -6,6 +6,7 @@
 // RELEASING.md says how to raise the numbers.
 
 import type { Message } from "./message.ts";
+import type { Change } from "./values.ts";
 
 /** The protocol of release 0.11.0. */
 export const PROTOCOL_2 = 2;
@@ -25,7 +26,20 @@ const ADDED: Additions = {
   revokeLeases: true,
   leasesRevoked: true,
   listeners: ({ of }) => of === "receivers",
+  write: isRateLimit,
+  forward: ({ request }) => request.kind === "write" && isRateLimit(request),
 };
+
+/** The failure of a `rateLimit` beside the previous release, which has no write that could stand in. */
+export const NO_RATE_LIMITS = Object.freeze({
+  code: "ERR_UNSUPPORTED",
+  message: "Cannot run rateLimit while a node runs release 0.10.0: upgrade all nodes first",
+  elsewhere: false,
+} as const);
+
+export function isRateLimit({ change }: { readonly change: Change }): boolean {
+  return change.type === "rateLimit";
+}
 
 /**
  * Whether a link of that protocol may carry the message. A link drops any other, because the peer may have

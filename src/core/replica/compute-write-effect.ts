@@ -4,7 +4,14 @@
 import { assertNever } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { asciiText, utf8Bytes } from "../../base/text/utf8.ts";
-import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
+import {
+  type Change,
+  type Entry,
+  type Outcome,
+  type RateLimitChange,
+  VALUE_FORMAT,
+  type ValueFormat,
+} from "../messages/values.ts";
 import {
   asPinned,
   bareValue,
@@ -13,6 +20,7 @@ import {
   keptUntil,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
+import { bucketAt, contentOf, levelAfter } from "../shared/token-bucket.ts";
 import { isBatched, isKept, isLive, isPrepared } from "../store/entry.ts";
 import { preparedOver } from "./write-intents.ts";
 
@@ -85,6 +93,8 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
     }
     case "increment":
       return increment(change, current, wallMs);
+    case "rateLimit":
+      return takeTokens(change, current, wallMs);
     case "put": {
       if (!conditionHolds(change, current)) return KEEP;
       const { value, format, expiresAt } = change;
@@ -154,6 +164,33 @@ function increment(
   return { type: "write", outcome: sum + 0, value, format, expiresAt };
 }
 
+function takeTokens(change: RateLimitChange, current: Current | undefined, wallMs: number): Decision {
+  const bucket = bucketAt(change, current, wallMs);
+  if (bucket === undefined)
+    return {
+      type: "refuse",
+      code: "ERR_WRONG_TYPE",
+      message: "The key holds a value that is not a rate limit",
+    };
+  const level = levelAfter(change, bucket.level, change.costs);
+  if (level === bucket.level && bucket.isMisdated !== true) return { type: "keep", outcome: level };
+  const content = contentOf(change, { level, atMs: bucket.atMs });
+  const before = current ?? { format: VALUE_FORMAT.msgpack, value: change.metadata };
+  const { value, format } = withMetadataOf(before, content);
+  return { type: "write", outcome: bucket.level, value, format, expiresAt: content.expiresAt };
+}
+
+/** Whether the outcome says that the write had no effect. Replicas need not record such a write. */
+export function isUnapplied(change: Change, outcome: Outcome): boolean {
+  if (change.type !== "rateLimit") return outcome === false;
+  return levelAfter(change, Number(outcome), change.costs) === outcome;
+}
+
+/** Whether the write's result cannot be derived from its entry, so that only Paxos can tell it to a retry. */
+export function needsRecordedResult({ type }: Change): boolean {
+  return type === "edit" || type === "rateLimit";
+}
+
 /**
  * The number that an entry holds; `undefined` for any other value. Text counts too, because Redis clients
  * have no number type and set counters as text. The text must be canonical: "10", not "010" or "1e1".
@@ -189,6 +226,6 @@ export function rememberedOfAny(entry: Entry): number {
 /** Rebuilds the reply to a retried write from the results that replicas recorded (0 where one has none). */
 export function outcomeOf(change: Change, remembered: readonly number[]): Outcome {
   const number = remembered.find((each) => each !== 0) ?? 0;
-  if (change.type === "increment" || change.type === "edit") return number;
+  if (change.type === "increment" || needsRecordedResult(change)) return number;
   return change.type !== "delete" || number !== FOUND_NOTHING;
 }

@@ -12,7 +12,7 @@ import type { OperationId } from "../quorum/detect-applied-retry.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { RetryOutcome } from "../quorum/outcome-from-histories.ts";
 import type { PrepareSuccess, RetriedOperations } from "../quorum/paxos-prepare-phase.ts";
-import { needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
+import { needsCurrent, needsRecordedResult, outcomeOf } from "../replica/compute-write-effect.ts";
 import type { Now } from "../state-machine.ts";
 import type { AppliedBatch, ChangeOutcome } from "./apply-write-batch.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
@@ -109,13 +109,13 @@ export class ProposedBatch {
 
   /**
    * Records a proposal, and returns the operation ID for its entry. A single write keeps its client's ID. A
-   * batch gets an ID of its own, with a new attempt number for each proposal. An edit of a collection always
-   * counts as a batch: its result cannot be derived from the entry, and only a batch records results.
+   * batch gets an ID of its own, with a new attempt number for each proposal. Only a batch records results,
+   * so a write that needs that always counts as one.
    */
   propose(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
     this.#mayBeStored = true;
     const { change, opClient, opSeq, attempt } = this.#writes[0]!.request; // a proposal has a write
-    if (this.#identity === undefined && this.#writes.length === 1 && change.type !== "edit")
+    if (this.#identity === undefined && this.#writes.length === 1 && !needsRecordedResult(change))
       return { opClient, opSeq, opAttempt: attempt };
     const context = this.#context;
     this.#identity ??= { operation: context.nextOperation(), ringId: context.view.ring?.id, proposals: [] };

@@ -25,6 +25,7 @@ import { JOURNAL_MUTANTS } from "./journal-mutants.ts";
 import { LAYOUT_MUTANTS } from "./layout-mutants.ts";
 import { LEASE_MUTANTS } from "./lease-mutants.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
+import { RATE_LIMIT_MUTANTS } from "./rate-limit-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
 import { RETRY_MUTANTS } from "./retry-mutants.ts";
 import { SETTINGS_MUTANTS } from "./settings-mutants.ts";
@@ -618,6 +619,7 @@ export const CONTROLS: readonly Control[] = [
   },
   ...BUDGET_MUTANTS,
   ...COLLECTION_MUTANTS,
+  ...RATE_LIMIT_MUTANTS,
   ...COMPARISON_MUTANTS,
   ...JOURNAL_MUTANTS,
   ...COPY_MUTANTS,

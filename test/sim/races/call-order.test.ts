@@ -46,6 +46,7 @@ describe("a popular key", () => {
       (c) => c.increment("k", -1),
       (c) => c.touch("k", "1h"),
     ],
+    "rate limits of several costs": [(c, n) => c.rateLimit("k", { limit: 500, per: "1m", cost: n % 3 })],
     "ifAbsent and take": [(c, n) => c.set("k", n, { ifAbsent: true }), (c) => c.take("k")],
     "calls that empty a set and fill it again": [
       (c) => c.setOf("k").add("m"),

@@ -27,6 +27,7 @@ import { evictedOverwrite, overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
 import { blueGreen, lostMajority, platform, splitBrain } from "./platform.ts";
+import { rateLimits } from "./rate-limits.ts";
 import { READ_LEASE_SCENARIOS } from "./read-lease.ts";
 import { RECONNECT_SCENARIOS } from "./reconnects.ts";
 import { RECOVERY_SCENARIOS } from "./recovery.ts";
@@ -132,6 +133,7 @@ export const SCENARIOS: readonly Scenario[] = [
   largeValues,
   collections,
   largeCollections,
+  rateLimits,
   loading,
   ...INVALIDATION_SCENARIOS,
   transfers,

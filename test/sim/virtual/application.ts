@@ -77,7 +77,8 @@ export class SimulatedApplication implements Endpoint, VirtualProcess {
       this.#handlers.delete(connection);
       connections.close(connection, 0);
     };
-    const remote = { clusterId: connection.clusterId, capabilities: CAPABILITIES, access: OPEN_ACCESS };
+    const { clusterId, protocol } = connection;
+    const remote = { clusterId, protocol, capabilities: CAPABILITIES, access: OPEN_ACCESS };
     return { remote, send, terminate, isOpen: true, bufferedBytes: 0 } as unknown as Link;
   }
 

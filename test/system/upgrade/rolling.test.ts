@@ -50,13 +50,21 @@ test.for([
     ["node-1", "node-2"],
     ["node-3", "node-4"],
   ];
+  const rateLimit = () =>
+    cache.rateLimit("bucket", { limit: 1, per: "1d", burst: 9 }).then(
+      ({ remaining }) => remaining,
+      ({ code }) => code,
+    );
 
+  expect(await rateLimit()).toBe(isUpgrade ? "ERR_UNSUPPORTED" : 8);
   await expectFeaturesToWork(cache);
   for (const name of first) await replace(name, to);
   expect(await outdatedAt(isUpgrade ? "node-1" : "node-3")).toEqual(isUpgrade ? last : first);
+  expect(await rateLimit()).toBe("ERR_UNSUPPORTED");
   await expectFeaturesToWork(cache);
   for (const name of last) await replace(name, to);
   expect(await outdatedAt("node-1")).toEqual([]);
+  expect(await rateLimit()).toBe(isUpgrade ? 8 : "ERR_UNSUPPORTED");
   await expectFeaturesToWork(cache);
   await look("at the end", "end");
 

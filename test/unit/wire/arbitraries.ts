@@ -78,6 +78,14 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
   fc.constant({ type: "delete" as const }),
   fc.record({ type: fc.constant("reserve" as const), holdMs: millis }),
   fc.record({
+    type: fc.constant("rateLimit" as const),
+    limit: positive,
+    perMs: positive,
+    burst: positive,
+    costs: fc.array(count),
+    metadata: bytes,
+  }),
+  fc.record({
     type: fc.constant("edit" as const),
     operation: fc.constantFrom(
       "put",

@@ -89,6 +89,14 @@ const change = or(
   shaped({ type: among("delete") }),
   shaped({ type: among("reserve"), holdMs: millis }),
   shaped({
+    type: among("rateLimit"),
+    limit: positive,
+    perMs: positive,
+    burst: positive,
+    costs: listOf(count, 4096),
+    metadata: bytes,
+  }),
+  shaped({
     type: among("edit"),
     operation: among(
       "put",

@@ -70,6 +70,6 @@ export function usesVersion({ get }: GetStep): boolean {
 
 function attachedTags(change: Change): readonly number[] {
   if (change.type === "set" || change.type === "put") return tagsIn(change);
-  const hasOwn = change.type === "increment" || change.type === "edit";
+  const hasOwn = change.type === "increment" || change.type === "edit" || change.type === "rateLimit";
   return hasOwn ? tagsIn({ format: VALUE_FORMAT.msgpack, value: change.metadata }) : NO_TAGS;
 }

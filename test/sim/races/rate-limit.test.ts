@@ -1,0 +1,119 @@
+// `rateLimit` through the whole SDK on virtual time.
+
+import { expect, test } from "vitest";
+import type { Cache } from "../../../src/client/cache.ts";
+import type { RateLimitOptions } from "../../../src/client/calls/rate-limit.ts";
+import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
+import { budget } from "../../support/budget.ts";
+import { sleep } from "../virtual/timers.ts";
+import { startScene } from "./client-scene.ts";
+
+const range = (length: number) => Array.from({ length }, (_, index) => index);
+const codeOf = (call: Promise<unknown>) => call.catch(({ code, applied }) => `${code} ${applied}`);
+
+test("rateLimit allows the burst, then one call after retryAfterMs, and forgets a full bucket", async () => {
+  const { own } = await startScene();
+
+  await own(async (cache) => {
+    const take = (cost = 1) => cache.rateLimit("k", { limit: 3, per: "10s", burst: 2, cost });
+    expect([await take(0), await cache.has("k")]).toEqual([
+      { allowed: true, remaining: 2, retryAfterMs: 0 },
+      false,
+    ]);
+    expect(await take(3)).toEqual({ allowed: false, remaining: 2, retryAfterMs: Number.POSITIVE_INFINITY });
+    const [first, second, third] = await Promise.all([take(), take(), take()]);
+    expect([first.remaining, second.remaining, third.allowed]).toEqual([1, 0, false]);
+
+    await sleep(third.retryAfterMs - 100);
+    expect((await take()).allowed).toBe(false);
+    await sleep(100);
+    expect([(await take()).allowed, (await take()).allowed]).toEqual([true, false]);
+    await sleep(6_500);
+    expect(await cache.has("k")).toBe(true);
+    await sleep(200);
+    expect(await cache.has("k")).toBe(false);
+  });
+});
+
+test("a bucket takes a view's prefix and tags, but not its TTL or pinning, and is evicted last", async () => {
+  const { own } = await startScene();
+
+  await own(async (cache) => {
+    const view = cache.view("v:", { ttl: 1_000, staleFor: "1h", pinned: true, tags: ["t"] });
+    await view.rateLimit("k", { limit: 1, per: "1m" });
+    await sleep(5_000);
+
+    const entry = await cache.getEntry("v:k");
+    expect(entry).toMatchObject({ value: expect.stringMatching(/^bucket:/), tags: ["t"], evictLast: true });
+    expect(entry?.pinned).toBeUndefined();
+  });
+});
+
+test.each<[string, unknown]>([
+  ["limit", undefined],
+  ["limit", { limit: 0, per: 1 }],
+  ["limit", { limit: 1.5, per: 1 }],
+  ["limit", { limit: "1", per: 1 }],
+  ["per", { limit: 1 }],
+  ["per", { limit: 1, per: Number.POSITIVE_INFINITY }],
+  ["burst", { limit: 1, per: 1, burst: 0 }],
+  ["cost", { limit: 1, per: 1, cost: -1 }],
+  ["cost", { limit: 1, per: 1, cost: Number.NaN }],
+  ["ttl", { limit: 1, per: 1, ttl: 1 }],
+])("rateLimit names the argument %s when it refuses %j", async (argument, options) => {
+  const { own } = await startScene();
+
+  const error = await own((cache) =>
+    cache.rateLimit("k", options as RateLimitOptions).catch((error) => error),
+  );
+
+  expect(error).toMatchObject({
+    code: "ERR_INVALID_ARGUMENT",
+    details: { argument, operation: "rateLimit" },
+  });
+});
+
+test.each(range(budget(6, 2)))(
+  "two clients get each token once when a node is killed, seed %i",
+  async (seed) => {
+    const { world, own, other } = await startScene({ seed, nodes: 3 + (seed % 2) });
+    const crowd = async (cache: Cache) => {
+      const left: number[] = [];
+      const caller = async () => {
+        for (const _ of range(40)) {
+          const { allowed, remaining } = await cache.rateLimit("k", { limit: 1, per: "1d", burst: 1_000 });
+          if (allowed) left.push(remaining);
+        }
+      };
+      await Promise.all(range(16).map(caller));
+      return left;
+    };
+    const [first] = await own(async (cache) => cache.locate("k").replicas);
+    world.queue.after(10 + seed, () => world.crash(first!));
+
+    const [begun] = await other(async (cache) => [crowd(cache)]);
+    const left = [...(await own(crowd)), ...(await other(() => begun!))];
+
+    expect(left.sort((a, b) => a - b)).toEqual(range(1_000));
+  },
+);
+
+test("rateLimit fails at once with ERR_UNSUPPORTED while any node runs the previous release", async () => {
+  const { world, own, wait, msOf } = await startScene({ nodes: 4 });
+  const restart = async (protocol: number) => {
+    world.crash("n2");
+    world.nodes.get("n2")!.protocol = protocol;
+    await wait(200);
+    world.restart("n2");
+    await wait(5_000);
+  };
+  const takeAll = (cache: Cache) =>
+    Promise.all(range(90).map((n) => codeOf(cache.rateLimit(`k${n % 30}`, { limit: 3, per: "1h" }))));
+
+  await restart(PROTOCOL_MIN);
+  expect(new Set(await own(takeAll))).toEqual(new Set(["ERR_UNSUPPORTED no"]));
+  expect(await own((cache) => msOf(() => takeAll(cache)))).toBeLessThan(100);
+
+  await restart(PROTOCOL_MAX);
+  expect(await own(takeAll)).toMatchObject(range(90).map(() => ({ allowed: true })));
+});
