@@ -63,6 +63,35 @@ test("a node without seeds logs the removal that ends its wait when its members 
   expect(world.runUntil(() => node.status?.isReady === true, 25_000)).toBe(true);
 });
 
+test.each([
+  { machines: ["m4", "m5"], isReady: true, what: "two new machines" },
+  { machines: ["m4", "m4"], isReady: false, what: "two new nodes of one machine" },
+  { machines: ["n1", "m4"], isReady: false, what: "one new machine, and a new node of its own" },
+])("a node without seeds gives up two silent members: $isReady, when joined by $what", (each) => {
+  const { world, node } = founderWithoutMembers({});
+  world.run(15_000);
+
+  for (const [index, host] of each.machines.entries())
+    world.startNode(`n${4 + index}`, { address: `${host}:${7401 + index}`, seeds: [node.address] });
+
+  expect(world.runUntil(() => node.status?.isReady === true, 25_000)).toBe(each.isReady);
+});
+
+test("a node without seeds restores its entries when its silent members had stopped together with it", () => {
+  const world = new World({ seed: 1, hashes, ...UNDISTURBED, snapshotEveryMs: 500 });
+  world.bootCluster(3);
+  loadKeys(world, world.startClient("c1"), KEYS, "all");
+  for (const node of world.running) node.shutDown(10_000);
+  world.await("the stops", () => world.running.length === 0, 10_000);
+  world.partition(["n1"], ["n2", "n3"]);
+
+  const node = world.startNode("n1", { isFounder: true, mayHaveCluster: true });
+
+  expect(world.runUntil(() => node.status?.isReady === true, 15_000)).toBe(true);
+  const client = world.startClient("c2", [node.address]);
+  expect(readLoadedKeys(world, client, { count: KEYS, read: "quorum" })).toEqual([]);
+});
+
 test('a node without seeds gives up its silent members when recover is "always"', () => {
   const { world, node } = founderWithoutMembers({ recover: "always" });
 

@@ -5,7 +5,7 @@
 // changes only when the node abandons a cluster that has died, lost its majority or given way to another
 // (`recovery/`).
 
-import { isUnknownAddress } from "../../base/connection/address.ts";
+import { hostOf, isUnknownAddress } from "../../base/connection/address.ts";
 import { isRestarted, successorId } from "../../base/connection/cluster-id.ts";
 import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Prng } from "../../base/hashing/prng.ts";
@@ -21,9 +21,9 @@ import type { NodeCoreOptions } from "../options.ts";
 import type { Probation } from "../rebalance/probation.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import { RING_MEMBERS_MAX, type Ring } from "../ring/ring.ts";
-import type { DiscoveryResult, NodeIdentity, Now } from "../state-machine.ts";
+import type { DiscoveryResult, Input, NodeIdentity, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
-import { hasSeedMajority } from "./founding-rules.ts";
+import { hasSeedMajority, mayFormerMembersServe } from "./founding-rules.ts";
 import type { SnapshotRestoreState } from "./snapshot-restore-state.ts";
 
 /**
@@ -158,10 +158,13 @@ export class Bootstrap {
     return former === undefined || now.monoMs >= former.awaitedUntilMs || id !== this.#yieldedId;
   }
 
-  /** Adopts the cluster ID of the first member that sends its table. Does nothing if an ID is known. */
-  learn(id: string, now: Now): void {
+  /**
+   * Adopts the cluster ID of the first member that sends its table. Does nothing if an ID is known. Without
+   * the age, this node would give way to any other cluster that it meets before its next link.
+   */
+  learn({ clusterId: id, ageMs = 0 }: Extract<Input, { kind: "clusterId" }>, now: Now): void {
     if (this.#id !== "") return;
-    this.#foundedMs = now.monoMs;
+    this.#foundedMs = now.monoMs - ageMs;
     this.#id = id;
     this.#wasRefused = false;
     this.#foundersMin = 1;
@@ -390,8 +393,8 @@ export class Bootstrap {
   }
 
   /**
-   * The absent members that may be running, if they are a majority. A founder with seeds has asked its seeds
-   * for a running cluster. One without has only its former members.
+   * The silent members, if they may be serving. A founder with seeds has asked its seeds for a running
+   * cluster. One without has only its former members.
    */
   #mayServeElsewhere(absent: readonly MemberRecord[]): readonly MemberId[] {
     const { cluster, loaded, options } = this.#parts;
@@ -399,7 +402,14 @@ export class Bootstrap {
     const silent = absent.filter(
       ({ id, address }) => !isUnknownAddress(address) && !cluster.membership.isRefusing(id),
     );
-    return 2 * silent.length > loaded.formerMembers.length ? silent.map(({ id }) => id) : [];
+    const machines = cluster.newcomerIds().map((id) => hostOf(cluster.membership.get(id)?.address ?? ""));
+    const restart = {
+      stop: loaded.stop,
+      members: loaded.formerMembers.length,
+      silent: silent.length,
+      replacements: new Set(machines.filter((host) => host !== hostOf(options.address))).size,
+    };
+    return mayFormerMembersServe(restart) ? silent.map(({ id }) => id) : [];
   }
 
   /** Whether the member has not returned since the restart, but has lately said that it is loading. */

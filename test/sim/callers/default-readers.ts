@@ -16,6 +16,7 @@ const TIMEOUT_MS = 1_000;
 export interface Circumstances {
   /** The key's preference list in the ring of each running node. */
   readonly lists: readonly (readonly string[])[];
+  /** A cluster that has given way counts until the winner has heard of all its changes. */
   readonly clusters: number;
 }
 
@@ -53,7 +54,9 @@ export class DefaultReaders {
     const { running, rings } = this.#world;
     return {
       lists: running.map(({ ringId }) => rings.replicasOf(ringId, key)),
-      clusters: new Set(running.flatMap(({ clusterId }) => clusterId || [])).size,
+      clusters: new Set(
+        running.flatMap(({ clusterId, isMerging }) => (isMerging ? "loser" : clusterId || [])),
+      ).size,
     };
   }
 }

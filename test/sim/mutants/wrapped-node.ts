@@ -30,6 +30,10 @@ export class WrappedNode implements NodeMachine {
     return this.core.mayExit ?? true;
   }
 
+  get isMerging() {
+    return this.core.isMerging;
+  }
+
   get stopKind() {
     return this.core.stopKind;
   }

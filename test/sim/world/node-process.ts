@@ -51,6 +51,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   safety?: NodeCore["safety"];
   readonly view?: NodeCore["view"] | undefined;
   readonly mayExit?: boolean;
+  readonly isMerging?: boolean | undefined;
   readonly stopKind?: StopKind | undefined;
   standing?(now: Now): NodeIdentity["standing"];
   readonly linkGeneration?: number | undefined;
@@ -163,6 +164,10 @@ export class NodeProcess implements Endpoint {
 
   get clusterId(): string {
     return this.#core?.clusterId ?? "";
+  }
+
+  get isMerging(): boolean {
+    return this.#core?.isMerging === true;
   }
 
   get address(): string {
@@ -448,10 +453,10 @@ export class NodeProcess implements Endpoint {
   /**
    * As in server/links/peer-links.ts: a node without a cluster accepts only a member table, and joins by it.
    */
-  #isTable({ id, clusterId }: Peer, message: Message): boolean {
+  #isTable({ id, clusterId, standing }: Peer, message: Message): boolean {
     const isTable = message.kind === "sync" && message.records.some((record) => record.id === id);
     if (isTable && clusterId !== "") {
-      this.#step({ kind: "clusterId", clusterId });
+      this.#step({ kind: "clusterId", clusterId, ageMs: standing?.ageMs });
       this.#channels.unlinkExcept(clusterId);
     }
     return isTable && clusterId !== "";
