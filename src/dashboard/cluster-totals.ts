@@ -1,11 +1,14 @@
-// Cluster-wide totals for the dashboard: the number of keys, and how fully they are replicated. Pure.
+// Cluster-wide totals for the dashboard: the keys, their rankings, and how fully they are replicated. Pure.
 
 import { SLOT_COUNT } from "../base/ids.ts";
-import { countOf } from "../base/text/text-table.ts";
+import { countOf, formatCount } from "../base/text/text-table.ts";
+import { describeCapacity, usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { ClusterReport, NodeReport, PrefixShare } from "./node-and-cluster-reports.ts";
 
 /** A key with less of the cluster's reads is hot only on a node that is nearly idle. */
 const HOT_SHARE_MIN = 0.001;
+
+export type Ranking = readonly (readonly [key: string, amount: number])[];
 
 /**
  * Estimates the number of distinct keys in the cluster: the entries stored on the responding nodes, divided
@@ -71,19 +74,34 @@ export function replicationOf(
   };
 }
 
-/** Returns the hot keys with their shares of all reads. Without any reads, the nodes count equally. */
-export function estimateHotKeys(
-  nodes: readonly Pick<NodeReport, "samples" | "busiest">[],
-): (readonly [key: string, share: number])[] {
-  const all = nodes.reduce((sum, node) => sum + readsOf(node), 0);
+/** Returns the hot keys with their shares of all reads, the largest first. */
+export function estimateHotKeys(nodes: readonly Pick<NodeReport, "recentReads" | "busiest">[]): Ranking {
+  const all = nodes.reduce((sum, { recentReads }) => sum + recentReads, 0);
   const shares = new Map<string, number>();
-  for (const node of nodes) {
-    const weight = all === 0 ? 1 / nodes.length : readsOf(node) / all;
-    for (const [key, share] of node.busiest) shares.set(key, (shares.get(key) ?? 0) + share * weight);
-  }
-  return [...shares].filter(([, share]) => share >= HOT_SHARE_MIN);
+  for (const { recentReads, busiest } of nodes)
+    for (const [key, share] of busiest) shares.set(key, (shares.get(key) ?? 0) + (share * recentReads) / all);
+  return descending([...shares].filter(([, share]) => share >= HOT_SHARE_MIN));
 }
 
-export function readsOf({ samples }: Pick<NodeReport, "samples">): number {
-  return samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0);
+/** Returns the largest keys with their sizes, the largest first. Each replica of a key may report it. */
+export function largestKeysOf(nodes: readonly Pick<NodeReport, "largest">[]): Ranking {
+  return descending([...new Map(nodes.flatMap(({ largest }) => largest))]);
+}
+
+function descending(pairs: Ranking): Ranking {
+  return [...pairs].sort((a, b) => b[1] - a[1]);
+}
+
+/** Says how many keys the cluster has, and how full it is. Its fullest node is the first to evict. */
+export function describeContents(report: Pick<ClusterReport, "members" | "nodes">): string {
+  const keys = estimateKeys(report);
+  const sentences = keys === undefined ? [] : [`About ${countOf(formatCount(keys), "key")}.`];
+  const shares = report.nodes.flatMap(({ liveBytes, bytesMax }) =>
+    bytesMax > 0 ? liveBytes / bytesMax : [],
+  );
+  const percent = Math.floor(100 * Math.min(1, Math.max(...shares)));
+  if (shares.length > 0) sentences.push(`The cache is ${percent === 0 ? "less than 1" : percent} % full.`);
+  const capacity = usableCapacity(report.members);
+  if (capacity !== undefined) sentences.push(`Its ${describeCapacity(capacity).replace(" ", " is ")}.`);
+  return sentences.join(" ");
 }

@@ -4,7 +4,6 @@ import { findSlowMembers } from "../core/liveness/slow-members.ts";
 import { isInRing } from "../core/messages/members.ts";
 import { summarizePlannedChange } from "../core/rebalance/planned-change-summary.ts";
 import type { Tolerance } from "../core/ring/fault-domains.ts";
-import { describeCapacity, usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { ClusterReport } from "./node-and-cluster-reports.ts";
 
 export interface Verdict {
@@ -48,9 +47,7 @@ export function verdictOf(report: ClusterReport): Verdict | undefined {
   if (worst === undefined) {
     const degree = tolerates === "nothing" ? "fragile" : "safe";
     const sinceMs = Math.max(...nodes.map(({ safeSinceMs }) => safeSinceMs));
-    const capacity = usableCapacity(report.members);
-    const advice = TOLERANCE_ADVICE[tolerates] + (capacity ? ` Usable ${describeCapacity(capacity)}.` : "");
-    return { degree, sentence: own.verdict, sinceMs, advice };
+    return { degree, sentence: own.verdict, sinceMs, advice: TOLERANCE_ADVICE[tolerates] };
   }
   const sinceMs = Math.min(...witnesses.map(({ safeSinceMs }) => safeSinceMs));
   const by = worst === own ? "" : ` (as ${worst.id} sees it)`;

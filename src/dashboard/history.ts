@@ -23,25 +23,31 @@ export interface Line extends JournalEntry {
 /** Accumulates samples and journal entries from successive cluster reports. */
 export class History {
   readonly #samples = new Map<string, Sample[]>();
+  /** The time of each node's latest event. */
+  readonly #notedMs = new Map<string, number>();
   #lines: Line[] = [];
 
   /** Adds a report's metrics and events to the history. If `isWhole` is set, they replace the history. */
   add({ isWhole, nodes }: Pick<ClusterReport, "isWhole" | "nodes">): void {
     if (isWhole) {
       this.#samples.clear();
+      this.#notedMs.clear();
       this.#lines = [];
     }
-    for (const { id, samples, journal } of nodes) {
+    for (const { id, samples } of nodes) {
       const known = this.#samples.get(id) ?? [];
       this.#samples.set(id, known);
       // Skip the samples that are already stored: a node that rejoins sends its whole history again.
       const lastMs = known.at(-1)?.atMs ?? 0;
       known.push(...samples.filter(({ atMs }) => atMs > lastMs));
       known.splice(0, known.length - SAMPLES_MAX);
-      for (const entry of journal) this.#note({ ...entry, member: entry.member || id }, id);
     }
-    this.#lines.sort((a, b) => b.atMs - a.atMs);
-    this.#lines.length = Math.min(this.#lines.length, LINES_MAX);
+    const reported = nodes.flatMap(({ id, journal }) =>
+      journal
+        .filter(({ atMs }) => atMs > (this.#notedMs.get(id) ?? 0))
+        .map((entry) => [{ ...entry, member: entry.member || id }, id] as const),
+    );
+    for (const [entry, id] of reported.sort(([a], [b]) => a.atMs - b.atMs)) this.#note(entry, id);
   }
 
   /** The merged journal lines, newest first. */
@@ -72,13 +78,27 @@ export class History {
   }
 
   #note(entry: JournalEntry, by: string): void {
-    const index = this.#lines.findIndex(
-      ({ member, what, atMs }) =>
-        member === entry.member && what === entry.what && Math.abs(atMs - entry.atMs) < SAME_MS,
-    );
-    const same = this.#lines[index];
-    if (same === undefined) this.#lines.push({ ...entry, by: [by] });
-    else if (!same.by.includes(by))
-      this.#lines[index] = { ...same, atMs: Math.min(same.atMs, entry.atMs), by: [...same.by, by] };
+    this.#notedMs.set(by, entry.atMs);
+    const index = this.#lines.findIndex((line) => !line.by.includes(by) && this.#isSame(line, entry));
+    const [same] = index === -1 ? [] : this.#lines.splice(index, 1);
+    const line = {
+      ...entry,
+      atMs: Math.min(entry.atMs, same?.atMs ?? entry.atMs),
+      by: [...(same?.by ?? []), by],
+    };
+    this.#lines.splice(this.#lines.findLastIndex(({ atMs }) => atMs > line.atMs) + 1, 0, line);
+    this.#lines.length = Math.min(this.#lines.length, LINES_MAX);
+  }
+
+  /** Whether two reports are of one event. They are not if the member recovered or failed between them. */
+  #isSame(one: JournalEntry, other: JournalEntry): boolean {
+    if (one.member !== other.member || one.what !== other.what) return false;
+    const [fromMs, toMs] = [Math.min(one.atMs, other.atMs), Math.max(one.atMs, other.atMs)];
+    const isReversal = ({ member, degree, atMs }: JournalEntry): boolean =>
+      member === one.member &&
+      (degree === "good") !== (one.degree === "good") &&
+      atMs > fromMs &&
+      atMs < toMs;
+    return toMs - fromMs < SAME_MS && !this.#lines.some(isReversal);
   }
 }

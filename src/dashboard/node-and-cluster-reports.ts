@@ -67,9 +67,15 @@ export interface NodeReport {
   readonly boundsMs: readonly number[];
   readonly samples: readonly Sample[];
   readonly journal: readonly JournalEntry[];
+  /** Memory that entries use, without what removed ones have left; `bytesMax` is the store's budget. */
+  readonly liveBytes: number;
+  readonly bytesMax: number;
+  /** The reads that `busiest` refers to. Older reads count less, at the same rate on all nodes. */
+  readonly recentReads: number;
   /** The node's most frequently read keys, each with its share of the reads. */
   readonly busiest: readonly (readonly [key: string, share: number])[];
   readonly prefixes: readonly PrefixShare[];
+  /** The largest keys that the node has found in all the slots that it holds. */
   readonly largest: readonly (readonly [key: string, bytes: number])[];
 }
 
@@ -154,7 +160,8 @@ export const SAMPLES_MAX = 300;
 /** Events kept per node. Older ones are dropped. */
 export const JOURNAL_MAX = 200;
 const LIST_MAX = 64;
-const TEXT_MAX = 512;
+/** Enough for the longest key. */
+const TEXT_MAX = 1_024;
 
 /** The order of a sample's fields when it is serialized as a compact array. The `times` counts follow. */
 const COLUMNS = [
@@ -201,6 +208,9 @@ export function parseReport(text: string): NodeReport | undefined {
       redisClients[index] ? { ...sample, redisClients: redisClients[index] } : sample,
     ),
     journal: listOf(raw.journal, JOURNAL_MAX, entryOf),
+    liveBytes: numberOf(raw.liveBytes),
+    bytesMax: numberOf(raw.bytesMax),
+    recentReads: numberOf(raw.recentReads),
     busiest: listOf(raw.busiest, LIST_MAX, pairOf),
     prefixes: listOf(raw.prefixes, LIST_MAX, prefixOf),
     largest: listOf(raw.largest, LIST_MAX, pairOf),

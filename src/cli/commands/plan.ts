@@ -5,6 +5,7 @@ import { Command } from "commander";
 import { countOf, formatCount } from "../../base/text/text-table.ts";
 import { formatBytes } from "../../base/text/units.ts";
 import { describeCapacity } from "../../core/ring/usable-capacity.ts";
+import { liveBytesOf } from "../../core/store/store.ts";
 import { MEMORY_BYTES_MAX } from "../../server/options.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";
@@ -13,7 +14,6 @@ import { collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import { printJson, printLine, printMessage, printResult } from "../output/output.ts";
 import { estimateCosts } from "../planning/call-costs.ts";
 import { type CallCosts, type Capacity, estimateFreeCapacity, planCapacity } from "../planning/capacity.ts";
-import { liveBytesOf } from "../planning/memory-shortfall.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
 interface PlanOptions extends ConnectionOptions {

@@ -3,7 +3,7 @@
 import type { MemberId } from "../../base/ids.ts";
 import { countOf, formatCount } from "../../base/text/text-table.ts";
 import { formatBytes } from "../../base/text/units.ts";
-import { PINNED_SHARE_MAX, type StoreStats } from "../../core/store/store.ts";
+import { PINNED_SHARE_MAX } from "../../core/store/store.ts";
 
 /** A store evicts from about this share of its budget, because it keeps segments free for compaction. */
 const FULL_SHARE = 0.95;
@@ -41,9 +41,4 @@ export function memoryShortfall(loads: readonly ProjectedLoad[], copies: number)
       `pinned entries do not fit their quota on ${pinned.map(({ id }) => id).join(", ")}, so pinned writes fail`,
     );
   return problems.join("; ") || undefined;
-}
-
-/** The memory that a store's current entries need. A store reuses that of removed ones only when it must. */
-export function liveBytesOf({ bytes, reclaimableBytes = 0 }: StoreStats): number {
-  return bytes - reclaimableBytes;
 }

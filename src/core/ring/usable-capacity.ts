@@ -4,6 +4,9 @@
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
 import { formatBytes } from "../../base/text/units.ts";
 
+/** Equal nodes differ by a few slots, so a smaller loss of memory is not worth a remark. */
+const UNUSED_PERCENT_MIN = 5;
+
 /** A member's number of slot copies and its memory budget. */
 export interface MemberMemory {
   readonly id: MemberId;
@@ -37,7 +40,8 @@ export function usableCapacity(members: readonly MemberMemory[]): UsableCapacity
 
 /** Describes a capacity for operators. */
 export function describeCapacity({ bytes, limitedBy, memoryShare }: UsableCapacity): string {
-  const percent = (100 * memoryShare).toFixed(0);
-  const limit = percent !== "100" ? ` (${limitedBy} fills first, at ${percent} % of all memory)` : "";
+  const unused = Math.round(100 * (1 - memoryShare));
+  const limit =
+    unused < UNUSED_PERCENT_MIN ? "" : ` (${limitedBy} fills first, which wastes ${unused} % of the memory)`;
   return `capacity ${formatBytes(bytes)}${limit}`;
 }

@@ -132,6 +132,11 @@ export interface StoreStats {
   readonly expirationsTotal: number;
 }
 
+/** The memory that a store's current entries need. A store reuses that of removed ones only when it must. */
+export function liveBytesOf({ bytes, reclaimableBytes = 0 }: StoreStats): number {
+  return bytes - reclaimableBytes;
+}
+
 /** An entry without its value: the fields that can be read at a cost independent of the value's size. */
 export interface EntryHead extends Omit<Entry, "value"> {
   /** Length of the value in bytes; `undefined` for a tombstone. */

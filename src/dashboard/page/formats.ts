@@ -1,12 +1,10 @@
 // Compact number formatting for tables and charts.
 
-import { formatBytes } from "../../base/text/units.ts";
+import { formatBytes, formatSpan } from "../../base/text/units.ts";
 
 const counts = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 const NONE = "–";
-const SECOND = [1_000, "s"] as const;
-const UNITS = [[86_400_000, "days"], [3_600_000, "h"], [60_000, "min"], SECOND] as const;
 
 export const formats = {
   count: (value: number): string => counts.format(value),
@@ -22,11 +20,7 @@ export const formats = {
     return value < 10 ? `${Number(value.toFixed(value < 1 ? 2 : 1))} ms` : `${counts.format(value)} ms`;
   },
   bytes: (value: number): string => formatBytes(Math.round(value)),
-  /** Formats a duration in the largest unit that gives a number of at least 2: "90 s", but "3 min". */
-  duration: (ms: number): string => {
-    const [size, unit] = UNITS.find(([each]) => ms >= 2 * each) ?? SECOND;
-    return `${counts.format(Math.max(0, ms) / size)} ${unit}`;
-  },
+  duration: formatSpan,
   clock: (atMs: number): string => new Date(atMs).toLocaleTimeString("en-GB"),
 };
 

@@ -8,7 +8,7 @@ import { findSlowMembers } from "../../core/liveness/slow-members.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import { describeProgress } from "../../core/rebalance/copy-progress.ts";
 import type { MemberStatus } from "../../core/status.ts";
-import { replicationOf } from "../cluster-totals.ts";
+import { describeContents, replicationOf } from "../cluster-totals.ts";
 import { verdictOf, warningsOf } from "../health-banner.ts";
 import { History, type Line } from "../history.ts";
 import type { ClusterReport, Move, NodeReport } from "../node-and-cluster-reports.ts";
@@ -46,16 +46,20 @@ async function poll(): Promise<void> {
       const answer = await fetch(`/page/cluster?since=${latest?.round ?? 0}`, {
         signal: AbortSignal.timeout(ASK_MS_MAX),
       });
-      if (!answer.ok) throw new Error(await answer.text());
-      latest = (await answer.json()) as ClusterReport;
-      history.add(latest);
-      show(latest);
-      pauseMs = latest.nextMs;
+      // Further attempts would count as guesses, and lock this address out.
+      if (answer.status === 401) break;
+      if (answer.ok) {
+        latest = (await answer.json()) as ClusterReport;
+        history.add(latest);
+        show(latest);
+        pauseMs = latest.nextMs;
+      } else showUnknown(`${latest?.self ?? "This node"} refuses the dashboard`, await answer.text());
     } catch (error) {
       showNoAnswer(failureOf(error, ASK_MS_MAX));
     }
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
+  showUnknown("Your login is no longer valid", "Reload the page to log in again.");
 }
 
 function untilVisible(): Promise<void> {
@@ -108,6 +112,7 @@ function showVerdict(report: ClusterReport): void {
   byId("verdict").dataset.degree = degree;
   document.title = `${sentence.split(/\W/)[0]} · Ringhold ${report.clusterName}`;
   setText(byId("sentence"), sentence);
+  setText(byId("contents"), describeContents(report));
   const since = sinceMs === undefined ? "" : `For ${formats.duration(report.nowMs - sinceMs)}. `;
   setText(byId("advice"), since + advice);
   setText(byId("warnings"), warningsOf(report).join(" "));
@@ -115,21 +120,27 @@ function showVerdict(report: ClusterReport): void {
 
 /** Shows that the serving node does not answer, with links to the dashboards of other nodes. */
 function showNoAnswer(reason: string): void {
-  byId("verdict").dataset.degree = "silent";
-  document.title = "No answer · Ringhold";
-  ring.show({ arcs: [], moves: [], centre: ["Unknown", "the node does not answer"] });
-  byId("ring").setAttribute("aria-label", "Unknown");
-  for (const id of ["ring-note", "warnings"]) setText(byId(id), "");
-  setText(byId("sentence"), `${latest?.self ?? "This node"} is not responding`);
   const others =
     latest?.members.filter(({ id, liveness }) => id !== latest?.self && liveness === "alive") ?? [];
   const links = others
     .slice(0, 5)
     .flatMap(({ id, address }) => [" ", make("a", { href: `${location.protocol}//${address}/` }, id)]);
-  byId("advice").replaceChildren(
+  showUnknown(
+    `${latest?.self ?? "This node"} is not responding`,
     `${reason}. Retrying every second.`,
     ...(links.length > 0 ? [" Other nodes also serve the dashboard:", ...links] : []),
   );
+}
+
+/** Shows why the page has no current report. */
+function showUnknown(sentence: string, ...advice: readonly (string | Node)[]): void {
+  byId("verdict").dataset.degree = "silent";
+  document.title = `${sentence} · Ringhold`;
+  ring.show({ arcs: [], moves: [], centre: ["Unknown", "without a report"] });
+  byId("ring").setAttribute("aria-label", "Unknown");
+  for (const id of ["ring-note", "contents", "warnings"]) setText(byId(id), "");
+  setText(byId("sentence"), sentence);
+  byId("advice").replaceChildren(...advice);
 }
 
 function showRing(report: ClusterReport, members: readonly MemberStatus[]): void {

@@ -1,72 +1,89 @@
-// Estimates key counts and sizes by prefix, by sampling some of the slots that this node owns (large slots
-// only in part). Each node reports its own slots, so the reports add up to the cluster's total.
+// Estimates key counts and sizes by prefix, and finds the largest keys.
+//
+// Each sample continues where the previous one ended, so in time all slots are visited (large ones only in
+// part), and the largest keys found so far are kept. Prefixes count only the slots that this node owns, so
+// the reports add up to the cluster's total. The largest keys come from all slots that it holds, so they
+// outlast their owner.
 // A sample would miss a few large values, or multiply one. So those that the store knows are counted exactly.
 
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { describeKey } from "../../base/keys/redis-key-encoding.ts";
+import { isRecordKey } from "../../core/store/entry.ts";
 import type { EntryHead, Store } from "../../core/store/store.ts";
-import type { PrefixShare } from "../../dashboard/node-and-cluster-reports.ts";
+import type { NodeReport, PrefixShare } from "../../dashboard/node-and-cluster-reports.ts";
 
 /** The most keys read from one slot (about 1 ms of work). No further slot is sampled after this many keys. */
 const KEYS_MAX = 2_000;
-const SLOTS_MAX = 256;
 const SHOWN = 10;
 const PREFIX_CHARACTERS_MAX = 64;
 
-export interface KeyStats {
-  /** Estimated keys and bytes per prefix in all of the node's own slots, largest first. */
-  readonly prefixes: readonly PrefixShare[];
-  /** The largest of the sampled keys and of the store's large values. */
-  readonly largest: readonly (readonly [key: string, bytes: number])[];
-}
+export type KeyStats = Pick<NodeReport, "prefixes" | "largest">;
+
+/** The slots of which this node has the first copy, and those of which it has another. */
+export type HeldSlots = Readonly<Record<"owned" | "others", readonly Slot[]>>;
+
+type SampledStore = Pick<Store, "heads" | "count" | "largestHeads" | "hashOf">;
 
 /** An entry, and the number of keys that it represents. */
 type Sampled = readonly [head: EntryHead, weight: number];
 
-/** Samples the `owned` slots, and returns the prefixes and keys that use the most bytes. */
-export function sampleKeyStats(
-  owned: readonly Slot[],
-  store: Pick<Store, "heads" | "count" | "largestHeads">,
-  random: () => number,
-): KeyStats {
-  const known = store.largestHeads(new Set(owned));
-  const knownKeys = new Set(known.map(({ key }) => key));
-  const others = sample(owned, store, random).filter(([{ key }]) => !knownKeys.has(key));
+export class KeySampler {
+  /** Where the next sample of each list of slots begins. */
+  readonly #cursors = { owned: 0, others: 0 };
+  #largest: KeyStats["largest"] = [];
+
+  /** Takes the next sample, and returns the prefixes and keys that use the most bytes, largest first. */
+  next(slots: HeldSlots, store: SampledStore): KeyStats {
+    const [owned, others] = [this.#sample("owned", slots, store), this.#sample("others", slots, store)];
+    const earlier = this.#largest.flatMap(([key]) =>
+      [...store.heads(slotOfKey(key), { onlyHash: store.hashOf(key) })].filter((head) => head.key === key),
+    );
+    const sizes = new Map<string, number>();
+    for (const { key, size } of [...earlier, ...[...owned, ...others].map(([head]) => head)])
+      if (size !== undefined && !isRecordKey(key)) sizes.set(key, size);
+    this.#largest = [...sizes].sort((a, b) => b[1] - a[1]).slice(0, SHOWN);
+    return { prefixes: prefixesOf(owned), largest: this.#largest };
+  }
+
+  #sample(part: keyof HeldSlots, { [part]: slots }: HeldSlots, store: SampledStore): readonly Sampled[] {
+    const known = new Map(store.largestHeads(new Set(slots)).map((head) => [head.key, head]));
+    const sampled: Sampled[] = [];
+    // Of the values that are not known: how many there are, and how many lie in the visited slots.
+    const all = slots.reduce((sum, slot) => sum + store.count(slot), -known.size);
+    let [covered, read] = [0, 0];
+    for (let visited = 0; visited < slots.length && read < KEYS_MAX; visited++) {
+      const slot = slots[this.#cursors[part]++ % slots.length]!;
+      const count = store.count(slot);
+      if (count === 0) continue;
+      const [weight, readMax] = [Math.max(1, count / KEYS_MAX), read + KEYS_MAX];
+      covered += count;
+      for (const head of store.heads(slot)) {
+        if (known.has(head.key)) covered -= weight;
+        else sampled.push([head, weight]);
+        if (++read === readMax) break;
+      }
+    }
+    // Hash tags make slots uneven, so the scale comes from the number of values, not of slots.
+    return [
+      ...[...known.values()].map((head): Sampled => [head, 1]),
+      ...sampled.map(([head, weight]): Sampled => [head, (weight * all) / Math.max(1, covered)]),
+    ];
+  }
+}
+
+function prefixesOf(sampled: readonly Sampled[]): readonly PrefixShare[] {
   const byPrefix = new Map<string, { keys: number; bytes: number }>();
-  const sizes: (readonly [string, number])[] = [];
-  for (const [{ key: stored, size }, weight] of [...known.map((head): Sampled => [head, 1]), ...others]) {
-    if (size === undefined) continue;
-    const key = describeKey(stored);
-    const prefix = prefixOf(key);
+  for (const [{ key, size }, weight] of sampled) {
+    if (size === undefined || isRecordKey(key)) continue;
+    const prefix = prefixOf(describeKey(key));
     const sum = byPrefix.get(prefix) ?? { keys: 0, bytes: 0 };
     byPrefix.set(prefix, { keys: sum.keys + weight, bytes: sum.bytes + weight * size });
-    sizes.push([key, size]);
   }
-  const prefixes = [...byPrefix]
+  return [...byPrefix]
     .map(([prefix, sum]) => ({ prefix, keys: Math.round(sum.keys), bytes: Math.round(sum.bytes) }))
     .sort((a, b) => b.bytes - a.bytes)
     .slice(0, SHOWN);
-  return { prefixes, largest: sizes.sort((a, b) => b[1] - a[1]).slice(0, SHOWN) };
-}
-
-function sample(
-  owned: readonly Slot[],
-  store: Pick<Store, "heads" | "count">,
-  random: () => number,
-): readonly Sampled[] {
-  const sampled: Sampled[] = [];
-  let slots = 0;
-  const first = Math.floor(random() * owned.length);
-  for (; slots < Math.min(SLOTS_MAX, owned.length) && sampled.length < KEYS_MAX; slots++) {
-    const slot = owned[(first + slots) % owned.length]!;
-    const weight = Math.max(1, store.count(slot) / KEYS_MAX);
-    let left = KEYS_MAX;
-    for (const head of store.heads(slot)) {
-      if (left-- === 0) break;
-      sampled.push([head, weight]);
-    }
-  }
-  return sampled.map(([head, weight]) => [head, (weight * owned.length) / slots]);
 }
 
 /** The key up to its first `:`, `/` or `.`, the usual separators; "" if there is none. */

@@ -5,16 +5,13 @@ import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
-import type { Store } from "../../core/store/store.ts";
-import type { NodeReport } from "../../dashboard/node-and-cluster-reports.ts";
+import { liveBytesOf, type Store } from "../../core/store/store.ts";
+import { type NodeReport, SAMPLE_MS } from "../../dashboard/node-and-cluster-reports.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { BUCKETS_MS, type RequestMetrics } from "../observability/request-metrics.ts";
 import { EventLog } from "./event-log.ts";
-import { type KeyStats, sampleKeyStats } from "./key-stats.ts";
+import { KeySampler, type KeyStats } from "./key-stats.ts";
 import { Samples } from "./traffic-samples.ts";
-
-/** How long the sampled key statistics are cached. */
-const CENSUS_MS = 10_000;
 
 export interface OwnReportPorts {
   coreStatus(): NodeStatus;
@@ -31,6 +28,7 @@ export class OwnReport {
   readonly #ports: OwnReportPorts;
   readonly #journal = new EventLog();
   readonly #samples = new Samples();
+  readonly #keySampler = new KeySampler();
   readonly #begun = readNow();
   #lateMs = 0;
   #safe = { isSafe: false, isUnavailable: false, sinceMs: this.#begun.wallMs };
@@ -94,6 +92,9 @@ export class OwnReport {
       boundsMs: BUCKETS_MS,
       samples: this.#samples.since(sinceMs),
       journal: this.#journal.since(sinceMs),
+      liveBytes: liveBytesOf(status.store),
+      bytesMax: status.store.bytesMax,
+      recentReads: this.#ports.metrics.hotKeys.recentReads,
       busiest: this.#ports.metrics.hotKeys.top(),
       ...this.#censusAt(untilMs),
     };
@@ -115,10 +116,14 @@ export class OwnReport {
   }
 
   #censusAt(atMs: number): KeyStats {
-    if (this.#census !== undefined && atMs - this.#census.atMs < CENSUS_MS) return this.#census.of;
+    if (this.#census !== undefined && atMs - this.#census.atMs < SAMPLE_MS) return this.#census.of;
     const [ring, store] = [this.#ports.view.ring, this.#ports.store()];
     if (ring === undefined || store === undefined) return { prefixes: [], largest: [] };
-    const of = sampleKeyStats(ring.ownedSlots(this.#ports.view.self), store, Math.random);
+    const { self } = this.#ports.view;
+    const others: Slot[] = [];
+    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++)
+      if (ring.isReplica(slot, self) && ring.ownerOf(slot) !== self) others.push(slot);
+    const of = this.#keySampler.next({ owned: ring.ownedSlots(self), others }, store);
     this.#census = { atMs, of };
     return of;
   }

@@ -1,8 +1,9 @@
 // Hot key detection: finds the most read keys by sampling.
 //
 // Uses Space-Saving (Metwally, Agrawal and El Abbadi), which keeps k counters. A new key replaces the key
-// with the lowest count, and inherits that count. So counts can only be overestimates, and a key with more
-// than 1/k of the samples is always tracked.
+// with the lowest count, and inherits that count, so a key with more than 1/k of the reads is always tracked.
+// A key's share counts only its own samples. A quiet node samples every read, and a busy one fewer: a sample
+// then stands for many.
 
 import { hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
 import { describeKey } from "../../base/keys/redis-key-encoding.ts";
@@ -10,20 +11,22 @@ import { escapeControls } from "../../base/text/escape-controls.ts";
 import { maskKey } from "./mask-key.ts";
 import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
 
-/** One in this many reads is sampled. The gaps are random, because reads often repeat in a pattern. */
-const SAMPLED = 64;
+/** The mean gap between samples is the recent reads divided by this, which is enough to measure 2 %. */
+const SAMPLES_WANTED = 1_024;
+/** The largest mean gap. The gaps are random, because reads often repeat in a pattern. */
+const GAP_MAX = 64;
 const COUNTERS = 64;
 const HALF_LIFE_MS = 10_000;
 const SHOWN = 10;
-/** Keys with a smaller fraction of all reads are not reported as hot: they may be sampling noise. */
+/** A key is not hot with a smaller fraction of the reads, or with fewer samples, which chance can produce. */
 const SHARE_MIN = 0.02;
-/** Samples that a key needs for a metric. On a quiet node every sampled key has a large share. */
-const METRIC_SAMPLES_MIN = 8;
+const SAMPLES_MIN = 8;
 
 interface Counter {
-  count: number;
-  /** The part of `count` that was not inherited. */
-  own: number;
+  /** Reads of the keys that had this counter before. */
+  inherited: number;
+  reads: number;
+  samples: number;
 }
 
 type Ranking = readonly (readonly [key: string, share: number])[];
@@ -31,38 +34,50 @@ type Ranking = readonly (readonly [key: string, share: number])[];
 /** Estimates the most read keys and their share of all reads. */
 export class HotKeys {
   readonly #counters = new Map<string, Counter>();
-  #reads = 0;
-  #samples = 0;
-  #lastDecay = { atMs: Number.NEGATIVE_INFINITY, reads: 0 };
-  #nextSampled = SAMPLED;
+  #recentReads = 0;
+  /** The mean gap, which is the number of reads that a sample stands for. */
+  #gap = 1;
+  #untilSample = 1;
+  #isRead = false;
+  #readMs = 0;
+  #decayedMs: number | undefined;
   readonly #random: () => number;
 
   constructor(random: () => number = Math.random) {
     this.#random = random;
   }
 
-  read(key: string): void {
-    if (++this.#reads === this.#nextSampled) this.#sample(key);
+  /** The reads that the shares refer to. They decay alike on all nodes, so nodes can be weighted by them. */
+  get recentReads(): number {
+    return this.#recentReads;
   }
 
-  /** Halves all counts once per half-life, or drops them if nothing was read. Takes monotonic time. */
+  read(key: string): void {
+    this.#isRead = true;
+    if (--this.#untilSample === 0) this.#sample(key);
+  }
+
+  /** Lets all counts decay, and drops them after a half-life without a read. Takes monotonic time. */
   decay(nowMs: number): void {
-    if (nowMs < this.#lastDecay.atMs + HALF_LIFE_MS) return;
-    const factor = this.#reads === this.#lastDecay.reads ? 0 : 0.5;
-    this.#lastDecay = { atMs: nowMs, reads: this.#reads };
-    this.#samples *= factor;
-    for (const [key, counter] of this.#counters) {
-      counter.count *= factor;
-      counter.own *= factor;
-      if (counter.count < 1) this.#counters.delete(key);
+    if (this.#isRead) this.#readMs = nowMs;
+    this.#isRead = false;
+    const isIdle = nowMs - this.#readMs >= HALF_LIFE_MS;
+    const factor = isIdle ? 0 : 0.5 ** ((nowMs - (this.#decayedMs ?? nowMs)) / HALF_LIFE_MS);
+    this.#decayedMs = nowMs;
+    this.#recentReads *= factor;
+    if (isIdle) this.#counters.clear();
+    for (const counter of this.#counters.values()) {
+      counter.inherited *= factor;
+      counter.reads *= factor;
+      counter.samples *= factor;
     }
   }
 
-  /** The hottest keys, each with its share of all reads from 0 to 1, the largest first. */
-  top(samplesMin = 0): Ranking {
+  /** The hottest keys as they are stored, each with its share of all reads from 0 to 1, the largest first. */
+  top(): Ranking {
     return [...this.#counters]
-      .filter(([, { count, own }]) => own >= samplesMin && count >= SHARE_MIN * this.#samples)
-      .map(([key, { count }]) => [describeKey(key), count / this.#samples] as const)
+      .filter(([, { reads, samples }]) => samples >= SAMPLES_MIN && reads >= SHARE_MIN * this.#recentReads)
+      .map(([key, { reads }]) => [key, reads / this.#recentReads] as const)
       .sort((a, b) => b[1] - a[1])
       .slice(0, SHOWN);
   }
@@ -71,7 +86,8 @@ export class HotKeys {
     const help = "Estimated share of this node's reads that go to the most read key with this prefix";
     writer.metric("ringhold_hot_key_share", "gauge", help);
     const labels = new Set<string>();
-    for (const [key, share] of this.top(METRIC_SAMPLES_MIN)) {
+    for (const [stored, share] of this.top()) {
+      const key = describeKey(stored);
       // The format has an escape of its own only for the line feed.
       const label = hasWholeKeys ? key.replaceAll(/[^\n]+/g, escapeControls) : maskKey(key);
       if (!hasGrantedPrefix(grants, key) || labels.has(label)) continue;
@@ -81,19 +97,25 @@ export class HotKeys {
   }
 
   #sample(key: string): void {
-    this.#nextSampled += 1 + Math.floor(this.#random() * (2 * SAMPLED - 1));
-    this.#samples++;
-    const counter = this.#counters.get(key) ?? { count: this.#makeRoom(), own: 0 };
-    counter.count++;
-    counter.own++;
+    const counter = this.#counters.get(key) ?? { inherited: this.#makeRoom(), reads: 0, samples: 0 };
+    counter.reads += this.#gap;
+    counter.samples++;
     this.#counters.set(key, counter);
+    this.#recentReads += this.#gap;
+    this.#gap = Math.min(GAP_MAX, Math.ceil(this.#recentReads / SAMPLES_WANTED));
+    this.#untilSample = 1 + Math.floor(this.#random() * (2 * this.#gap - 1));
   }
 
   /** Frees a counter if all are in use, and returns the count that the next key inherits. */
   #makeRoom(): number {
     if (this.#counters.size < COUNTERS) return 0;
-    const [key, { count }] = [...this.#counters].reduce((a, b) => (b[1].count < a[1].count ? b : a));
-    this.#counters.delete(key);
-    return count;
+    let [lowestKey, lowest] = ["", Number.POSITIVE_INFINITY];
+    this.#counters.forEach(({ inherited, reads }, key) => {
+      if (inherited + reads >= lowest) return;
+      lowestKey = key;
+      lowest = inherited + reads;
+    });
+    this.#counters.delete(lowestKey);
+    return lowest;
   }
 }

@@ -205,8 +205,11 @@ function answerTo(
     };
   // Authenticate before routing, so that a 404 does not reveal which paths exist.
   if (access === undefined) {
-    const headers = { "www-authenticate": CHALLENGES, [CHALLENGE_HEADER]: challengeAt(wallMs()) };
-    return { status: 401, type: TEXT, body: "The cluster's secret is required\n", headers };
+    // A challenge would make a browser hold the dashboard's request behind a login dialog.
+    if (path.startsWith("/page/") && headers.authorization !== undefined)
+      return { status: 401, type: TEXT, body: "The login is not valid\n" };
+    const challenges = { "www-authenticate": CHALLENGES, [CHALLENGE_HEADER]: challengeAt(wallMs()) };
+    return { status: 401, type: TEXT, body: "The cluster's secret is required\n", headers: challenges };
   }
   if (!mayUse(access.grants, "admin"))
     return { status: 403, type: TEXT, body: "This user lacks the admin permission\n" };

@@ -1,44 +1,24 @@
-// Tests the dashboard at `/` in a real browser. It uses Debian's `chromium`, if that is installed.
+// Tests the dashboard at `/` in a real browser.
 //
 // @module-tag soak
 
 import { writeFileSync } from "node:fs";
-import { type Browser, chromium, type Page } from "playwright-core";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterReport } from "../../../src/dashboard/node-and-cluster-reports.ts";
 import { connect } from "../../../src/index.ts";
+import { closeBrowser, degree, hasBrowser, open, shows, text } from "../../support/browser.ts";
 import { ClusterFolder } from "../../support/cluster-command.ts";
-import { hasProgram, run } from "../../support/programs.ts";
 
-const hasBrowser = await hasProgram("chromium", ["--version"]);
-if (!hasBrowser)
-  console.warn("No chromium here: the page is not tested in a browser (apt-get install chromium)");
-
-/** Flags that keep the browser from contacting any host but the node under test. */
-const QUIET = ["--disable-quic", "--no-first-run", "--disable-background-networking"];
-const ALONE = ["--disable-component-update", "--disable-sync"];
 const MARKUP = "<img src=x onerror=document.title='taken'><script>document.title='taken'</script>";
 
-let browser: Browser;
 let folder: ClusterFolder;
 
-beforeAll(async () => {
-  if (!hasBrowser) return;
-  const executablePath = (await run("sh", ["-c", "command -v chromium"])).trim();
-  browser = await chromium.launch({ executablePath, args: [...QUIET, ...ALONE] });
-});
-afterAll(() => browser?.close());
+afterAll(closeBrowser);
 beforeEach(() => {
   folder = new ClusterFolder();
 });
 afterEach(() => folder.remove());
-
-interface Opening {
-  readonly login?: { readonly username: string; readonly password: string };
-  /** Modifies the node's cluster report before the page receives it. */
-  readonly report?: (report: ClusterReport) => ClusterReport;
-}
 
 /** Expands a cluster report to a thousand members, of which the last is dead. */
 function asThousand(report: ClusterReport): ClusterReport {
@@ -49,33 +29,6 @@ function asThousand(report: ClusterReport): ClusterReport {
   });
   return { ...report, members };
 }
-
-/** Opens the dashboard, and collects the page's errors and its requests to other hosts in `problems`. */
-async function open(address: string, { login, report }: Opening = {}) {
-  const problems: string[] = [];
-  const context = await browser.newContext({ ...(login && { httpCredentials: login }) });
-  const page = await context.newPage();
-  if (report !== undefined)
-    await page.route("**/page/cluster*", async (route) => {
-      const told = await fetch(route.request().url()).then(
-        (answer) => answer.json(),
-        () => undefined,
-      );
-      if (told === undefined) await route.abort();
-      else await route.fulfill({ json: report(told as ClusterReport) });
-    });
-  page.on("pageerror", ({ message }) => problems.push(message));
-  page.on("console", (message) => message.type() === "error" && problems.push(message.text()));
-  page.on("request", (request) => {
-    if (!/^data:/.test(request.url()) && new URL(request.url()).host !== address)
-      problems.push(request.url());
-  });
-  await page.goto(`http://${address}/`);
-  return { page, problems };
-}
-
-const text = (page: Page, selector: string): Promise<string> => page.locator(selector).innerText();
-const degree = (page: Page, wanted: string) => page.locator(`#verdict[data-degree=${wanted}]`).waitFor();
 
 describe.runIf(hasBrowser)("The page", () => {
   test("shows a node that is killed and one that is added, and keys as text", async () => {
@@ -119,41 +72,39 @@ describe.runIf(hasBrowser)("The page", () => {
     // Use the second survivor, which discards its own state and joins the new cluster instead of founding it.
     const { address } = cluster.nodes()[1]!;
     const { page, problems } = await open(address);
-    const shows = (selector: string, hasText: string | RegExp) =>
-      page.locator(selector, { hasText }).first().waitFor();
     const metrics = async () => await (await fetch(`http://${address}/metrics`)).text();
     await using cache = await connect(`ringhold://${address}`, { timeout: 30_000 });
     await Promise.all(Array.from({ length: 300 }, (_, index) => cache.set(`user:${index}`, index)));
     await degree(page, "safe");
-    await shows("#key-total", "About 300 keys");
-    await shows("#nodes td", address);
-    await shows("#advice", "If one process fails");
+    await shows(page, "#contents", "About 300 keys");
+    await shows(page, "#nodes td", address);
+    await shows(page, "#advice", "If one process fails");
     expect(await page.locator("figure:has(.axis time)").count()).toBe(await page.locator("figure").count());
     expect(await metrics()).toContain("\nringhold_slots_unavailable 0\n");
 
     await Promise.all(["node-3", "node-4", "node-5"].map((name) => cluster.kill(name)));
     await degree(page, "unavailable");
-    await shows("#sentence", /^UNAVAILABLE: writes.* fail for all keys.*node-3, node-4, node-5\)$/);
-    await shows("#advice", "Next, the cache continues when");
-    await shows("#ring-note", /^0 of 16,384 slots/);
-    await shows("#journal li", "node-2 sees an outage");
+    await shows(page, "#sentence", /^UNAVAILABLE: writes.* fail for all keys.*node-3, node-4, node-5\)$/);
+    await shows(page, "#advice", "Next, the cache continues when");
+    await shows(page, "#ring-note", /^0 of 16,384 slots/);
+    await shows(page, "#journal li", "node-2 sees an outage");
     expect(await metrics()).toContain("\nringhold_slots_unavailable 16384\n");
     // Writes to a key with two surviving replicas succeed until the survivors' membership lease expires.
     const refused = () => expect(cache.set("refused", 1, { timeout: 2_000 })).rejects.toThrow();
     await vi.waitFor(refused, { timeout: 30_000 });
-    await shows("figure[data-fault]", "Failed calls");
+    await shows(page, "figure[data-fault]", "Failed calls");
 
     await Promise.all([cluster.add(), cluster.add(), cluster.add()]);
     await degree(page, "safe");
-    await shows("#journal li", "founded a new cluster with no keys");
-    await shows("#journal li", "discarded its data");
-    await shows("#journal li", "node-2 sees the outage end");
-    await shows("#key-total", "About 0 keys");
+    await shows(page, "#journal li", "founded a new cluster with no keys");
+    await shows(page, "#journal li", "discarded its data");
+    await shows(page, "#journal li", "node-2 sees the outage end");
+    await shows(page, "#contents", "About 0 keys");
     await cache.set("user:new", 1);
     await cluster.untilSafe();
     await page.fill("#key", "user:");
     await page.click("#search");
-    await shows("#matches", "found");
+    await shows(page, "#matches", "found");
     expect(await page.locator("#matches li").allInnerTexts()).toEqual(["user:new"]);
     expect(problems).toEqual([]);
   });

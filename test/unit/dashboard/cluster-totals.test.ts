@@ -1,14 +1,16 @@
 import { describe, expect, test } from "vitest";
+import { Prng } from "../../../src/base/hashing/prng.ts";
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import type { MemberStatus } from "../../../src/core/status.ts";
 import {
+  describeContents,
   estimateHotKeys,
   estimateKeys,
   estimatePrefixes,
   replicationOf,
 } from "../../../src/dashboard/cluster-totals.ts";
 import { type NodeReport, parseReport } from "../../../src/dashboard/node-and-cluster-reports.ts";
-import { sampleWith } from "./samples.ts";
+import { HotKeys } from "../../../src/server/observability/hot-keys.ts";
 
 function fourMembers(replicas: number): MemberStatus[] {
   const slots = { slotsOwned: SLOT_COUNT / 4, slotsReplicated: (replicas * SLOT_COUNT) / 4 };
@@ -77,12 +79,64 @@ test.each([
 });
 
 test("estimateHotKeys weights each node's keys by its reads, and omits those that would show as 0 %", () => {
-  const node = (hits: number, key: string) => ({
-    samples: [sampleWith({ hits })],
-    busiest: [[key, 0.5] as const],
-  });
+  const node = (recentReads: number, key: string) => ({ recentReads, busiest: [[key, 0.5] as const] });
 
   const hot = estimateHotKeys([node(9_999, "hot"), node(1, "rare"), node(0, "earlier")]);
 
   expect(hot).toEqual([["hot", expect.closeTo(0.5, 3)]]);
+});
+
+describe.each([1, 2, 3])("estimateHotKeys with the traffic of seed %i", (seed) => {
+  /** Spreads reads over five nodes by key, and returns the ranking of each second after the first ten. */
+  function rankings(perSecond: number, seconds: number, keyOf: (prng: Prng) => number) {
+    const prng = new Prng(seed);
+    const nodes = Array.from({ length: 5 }, () => new HotKeys(() => prng.float()));
+    return Array.from({ length: seconds }, (_, second) => {
+      for (let read = 0; read < perSecond; read++) {
+        const key = keyOf(prng);
+        nodes[key % nodes.length]!.read(`k${key}`);
+      }
+      for (const [index, node] of nodes.entries()) node.decay(1_000 * second + 170 * index);
+      return estimateHotKeys(nodes.map((node) => ({ recentReads: node.recentReads, busiest: node.top() })));
+    }).slice(10);
+  }
+
+  test.each([
+    [20, 240],
+    [200, 240],
+    [20_000, 30],
+  ])("always shows only the key that gets half of %i reads a second", (perSecond, seconds) => {
+    const all = rankings(perSecond, seconds, (prng) => (prng.float() < 0.5 ? 0 : 1 + prng.below(5_000)));
+
+    const isTrue = (share: number): boolean => Math.abs(share - 0.5) < 0.1;
+    expect(all).toEqual(all.map(() => [["k0", expect.toSatisfy(isTrue)]]));
+  });
+
+  test.each([
+    [5, 240],
+    [50, 240],
+    [20_000, 30],
+  ])("shows no key when %i reads a second go evenly to 5,000 keys", (perSecond, seconds) => {
+    expect(rankings(perSecond, seconds, (prng) => prng.below(5_000)).flat()).toEqual([]);
+  });
+});
+
+test.each([
+  [[0, 0, 0, 0], 1_000, "less than 1 % full. Its capacity is 1.3 KiB."],
+  [[300, 425, 300, 300], 1_000, "42 % full. Its capacity is 1.3 KiB."],
+  [
+    [0, 0, 0, 400],
+    500,
+    "80 % full. Its capacity is 666 B (n4 fills first, which wastes 43 % of the memory).",
+  ],
+])("describeContents goes by the fullest of nodes with %j bytes", (used, lastBytesMax, expected) => {
+  const budgets = [1_000, 1_000, 1_000, lastBytesMax];
+  const members = fourMembers(3).map((member, index) => ({ ...member, memoryBytes: budgets[index]! }));
+  const nodes = reports(900, 900, 900, 900).map((node, index) => ({
+    ...node,
+    liveBytes: used[index]!,
+    bytesMax: budgets[index]!,
+  }));
+
+  expect(describeContents({ members, nodes })).toBe(`About 1,200 keys. The cache is ${expected}`);
 });

@@ -25,8 +25,35 @@ describe("History", () => {
 
     expect(history.lines.map(({ atMs, by }) => [atMs, by])).toEqual([
       [90_000, ["n1"]],
-      [1_500, ["n1", "n2"]],
+      [1_500, ["n2", "n1"]],
     ]);
+  });
+
+  test("keeps a second death that follows the first within seconds", () => {
+    const history = new History();
+    const joined = (atMs: number) => ({ ...dead(atMs), what: "joined the ring", degree: "good" }) as const;
+    const [n1, n2] = [
+      [dead(1_000), joined(3_000), dead(5_000)],
+      [dead(1_100), joined(2_900), dead(5_100)],
+    ];
+
+    history.add({ isWhole: true, nodes: [reportOf("n1", [], n1), reportOf("n2", [], n2)] });
+
+    expect(history.lines.map(({ atMs, by }) => [atMs, by.length])).toEqual([
+      [5_000, 2],
+      [2_900, 2],
+      [1_000, 2],
+    ]);
+  });
+
+  test("keeps two deaths apart that different nodes saw, if the member was alive between them", () => {
+    const history = new History();
+    const alive = { ...dead(3_000), what: "is alive", degree: "good" } as const;
+    history.add({ isWhole: true, nodes: [reportOf("n1", [], [dead(1_000), alive])] });
+
+    history.add({ isWhole: false, nodes: [reportOf("n2", [], [dead(5_000)])] });
+
+    expect(history.lines.map(({ what }) => what)).toEqual(["is dead", "is alive", "is dead"]);
   });
 
   test("names the reporting node in an event about that node itself", () => {

@@ -23,9 +23,12 @@ const REPORT: NodeReport = {
   boundsMs: [1, 2],
   samples: [sampleWith({ calls: 3, times: [1, 2, 0] })],
   journal: [{ atMs: 1, member: "n2", what: "is dead", degree: "bad" }],
+  liveBytes: 6,
+  bytesMax: 7,
+  recentReads: 8.5,
   busiest: [["<b>", 0.5]],
   prefixes: [{ prefix: "user:", keys: 3, bytes: 4 }],
-  largest: [["a", 9]],
+  largest: [["a".repeat(1_024), 9]],
 };
 
 describe("parseReport", () => {

@@ -15,7 +15,7 @@ import { InvalidationTable, RULES_MAX } from "../../../../src/core/store/invalid
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { storedKeyOf } from "../../../../src/io/long-redis-keys.ts";
-import { sampleKeyStats } from "../../../../src/server/dashboard/key-stats.ts";
+import { KeySampler } from "../../../../src/server/dashboard/key-stats.ts";
 
 const SLOTS = [0, 1] as Slot[];
 const DATABASES = [0, 1, 15];
@@ -92,8 +92,8 @@ test("The dashboard's key statistics name the database", async () => {
   const store = new SegmentStore({ bytesMax: 256 * 1024 }, await loadHashes());
   store.merge(SLOTS[0]!, entry(`${databasePrefix(1)}user:7`, 1), 0);
 
-  expect(sampleKeyStats(SLOTS, store, () => 0)).toEqual({
+  expect(new KeySampler().next({ owned: SLOTS, others: [] }, store)).toEqual({
     prefixes: [{ prefix: "(db 1) user:", keys: 1, bytes: 4 }],
-    largest: [["(db 1) user:7", 4]],
+    largest: [[`${databasePrefix(1)}user:7`, 4]],
   });
 });

@@ -1,13 +1,14 @@
 import { describe, expect, test } from "vitest";
-import type { Slot } from "../../../../src/base/ids.ts";
+import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import { SLOT_COUNT, type Slot } from "../../../../src/base/ids.ts";
 import { LARGEST_VALUES_MAX } from "../../../../src/core/store/largest-values.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
 import type { EntryHead, Store } from "../../../../src/core/store/store.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
-import { sampleKeyStats } from "../../../../src/server/dashboard/key-stats.ts";
+import { KeySampler } from "../../../../src/server/dashboard/key-stats.ts";
 
 function storeOf(slots: readonly (readonly (readonly [key: string, size: number | undefined])[])[]): {
-  readonly store: Pick<Store, "heads" | "count" | "largestHeads">;
+  readonly store: Pick<Store, "heads" | "count" | "largestHeads" | "hashOf">;
   readonly owned: readonly Slot[];
   looked: number;
 } {
@@ -16,6 +17,7 @@ function storeOf(slots: readonly (readonly (readonly [key: string, size: number 
     owned: slots.map((_, slot) => slot as Slot),
     store: {
       largestHeads: () => [],
+      hashOf: () => 0,
       count: (slot: Slot) => slots[slot]!.length,
       *heads(slot: Slot) {
         for (const [key, size] of slots[slot]!) {
@@ -28,7 +30,11 @@ function storeOf(slots: readonly (readonly (readonly [key: string, size: number 
   return found;
 }
 
-test("sampleKeyStats groups keys by prefix, and omits deleted keys", () => {
+function firstSample(owned: readonly Slot[], store: Parameters<KeySampler["next"]>[1]) {
+  return new KeySampler().next({ owned, others: [] }, store);
+}
+
+test("KeySampler groups keys by prefix, and omits deleted keys", () => {
   const { store, owned } = storeOf([
     [
       ["user:1", 10],
@@ -41,7 +47,7 @@ test("sampleKeyStats groups keys by prefix, and omits deleted keys", () => {
     ],
   ]);
 
-  expect(sampleKeyStats(owned, store, () => 0.9)).toEqual({
+  expect(firstSample(owned, store)).toEqual({
     prefixes: [
       { prefix: "page/", keys: 1, bytes: 500 },
       { prefix: "user:", keys: 2, bytes: 30 },
@@ -56,25 +62,26 @@ test("sampleKeyStats groups keys by prefix, and omits deleted keys", () => {
   });
 });
 
-test("sampleKeyStats extrapolates from a sample when the store is large", () => {
+test("KeySampler extrapolates from a sample when the store is large", () => {
   const slots = Array.from({ length: 20 }, (_, slot) =>
     Array.from({ length: 10_000 }, (_, index) => [`user:${slot}.${index}`, 10] as const),
   );
   const found = storeOf(slots);
 
-  const { prefixes } = sampleKeyStats(found.owned, found.store, () => 0);
+  const { prefixes } = firstSample(found.owned, found.store);
 
   expect(prefixes).toEqual([{ prefix: "user:", keys: 200_000, bytes: 2_000_000 }]);
   expect(found.looked).toBeLessThan(5_000);
 });
 
-test("sampleKeyStats returns empty lists when the node owns no slots", () => {
-  expect(sampleKeyStats([], storeOf([]).store, () => 0.5)).toEqual({ prefixes: [], largest: [] });
+test("KeySampler returns empty lists when the node owns no slots", () => {
+  expect(firstSample([], storeOf([]).store)).toEqual({ prefixes: [], largest: [] });
 });
 
-describe("sampleKeyStats on a real store", async () => {
+describe("KeySampler on a real store", async () => {
   const hashes = await loadHashes();
   const OWNED = Array.from({ length: 1_000 }, (_, slot) => slot as Slot);
+  const ALL = Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
   const MB = 1_000_000;
 
   function newStore() {
@@ -90,13 +97,13 @@ describe("sampleKeyStats on a real store", async () => {
     return { store, put };
   }
 
-  test.each([0, 0.5])("counts five large values once each, when the sample begins at %d", (drawn) => {
+  test.each([7, 700])("counts five large values once each, when they are in slot %i", (slot) => {
     const { store, put } = newStore();
     for (let id = 0; id < 10_000; id++) put(id % 1_000, `user:${id}`, 200);
-    for (let id = 0; id < 5; id++) put(7, `report:${id}`, 4 * MB);
+    for (let id = 0; id < 5; id++) put(slot, `report:${id}`, 4 * MB);
     put(1_000, "report:of another owner", 5 * MB);
 
-    const { prefixes, largest } = sampleKeyStats(OWNED, store, () => drawn);
+    const { prefixes, largest } = firstSample(OWNED, store);
 
     expect(prefixes).toEqual([
       { prefix: "report:", keys: 5, bytes: 20 * MB },
@@ -105,11 +112,34 @@ describe("sampleKeyStats on a real store", async () => {
     expect(largest.slice(0, 6).map(([, size]) => size)).toEqual([...Array(5).fill(4 * MB), 200]);
   });
 
+  test.each(["owned", "others"] as const)("finds the largest of a few keys at once, in %s slots", (part) => {
+    const { store, put } = newStore();
+    for (let id = 0; id < 10; id++) put(slotOfKey(`small:${id}`), `small:${id}`, 10);
+    put(slotOfKey("large"), "large", 15_000);
+
+    const { largest, prefixes } = new KeySampler().next({ owned: [], others: [], [part]: ALL }, store);
+
+    expect(largest[0]).toEqual(["large", 15_000]);
+    expect(prefixes.map(({ keys }) => keys)).toEqual(part === "owned" ? [1, 10] : []);
+  });
+
+  test("visits all slots in turn, and keeps the largest key until it is deleted", () => {
+    const { store, put } = newStore();
+    for (let id = 0; id < 10_000; id++) put(slotOfKey(`small:${id}`), `small:${id}`, 10);
+    put(slotOfKey("large"), "large", 15_000);
+    const sampler = new KeySampler();
+    const top = () => sampler.next({ owned: ALL, others: [] }, store).largest[0]![0];
+
+    expect(Array.from({ length: 10 }, top).slice(5)).toEqual(Array(5).fill("large"));
+    put(slotOfKey("large"), "large");
+    expect(top()).not.toBe("large");
+  });
+
   test("finds the largest value among more large ones than the store remembers", () => {
     const { store, put } = newStore();
     for (let id = 0; id < 4_000; id++) put(7, `page:${id}`, id === 3_000 ? MB : 20_000);
 
-    expect(sampleKeyStats(OWNED, store, () => 0.5).largest[0]).toEqual(["page:3000", MB]);
+    expect(firstSample(OWNED, store).largest[0]).toEqual(["page:3000", MB]);
     expect(store.largestHeads(new Set(OWNED)).length).toBeLessThanOrEqual(LARGEST_VALUES_MAX);
   });
 
@@ -121,8 +151,9 @@ describe("sampleKeyStats on a real store", async () => {
 
     for (let id = 0; id < 10; id++) put(8, `new:${id}`, 19_000);
 
-    expect(sampleKeyStats(OWNED, store, () => 0.5).prefixes).toEqual([
+    expect(firstSample(OWNED, store).prefixes).toEqual([
       { prefix: "new:", keys: 10, bytes: 190_000 },
+      ...(how === "shrunk" ? [{ prefix: "old:", keys: 4_000, bytes: 4_000 }] : []),
     ]);
   });
 });

@@ -50,19 +50,19 @@ describe("HotKeys", () => {
   });
 
   test("write labels the hottest key of each prefix with the prefix alone", () => {
-    const keys = keysAfter({ "sess:first": 1_024, "sess:second": 2_048, "page:/": 1_024 });
+    const keys = keysAfter({ "sess:first": 256, "sess:second": 512, "page:/": 256 });
 
     expect(samplesOf(keys)).toEqual(['{key="sess:*"} 0.5', '{key="page:*"} 0.25']);
   });
 
   test("write omits keys that were sampled only a few times", () => {
-    const keys = keysAfter(Object.fromEntries(Array.from({ length: 100 }, (_, n) => [`k:${n}`, 7 * 64])));
+    const keys = keysAfter(Object.fromEntries(Array.from({ length: 10 }, (_, n) => [`k:${n}`, 7])));
 
     expect(samplesOf(keys)).toEqual([]);
   });
 
   test("write escapes control characters and direction marks in whole keys, and repeats no label", () => {
-    const keys = keysAfter({ "\x1b\r\u202e\u200f": 1_024, "\\u001b\r\u202e\u200f": 1_024 });
+    const keys = keysAfter({ "\x1b\r\u202e\u200f": 512, "\\u001b\r\u202e\u200f": 512 });
 
     expect(samplesOf(keys, { hasWholeKeys: true })).toEqual([
       String.raw`{key="\\u001b\\u000d\\u202e\\u200f"} 0.5`,

@@ -406,6 +406,16 @@ describe("The dashboard", () => {
     }
   });
 
+  test("refuses the page's request with a wrong login without a challenge, which would open a dialog", async () => {
+    const port = await listen({ pages, secret: SECRET });
+    const headers = { authorization: `Basic ${Buffer.from("removed:user").toString("base64")}` };
+
+    const [page, data] = [await ask(port, "/", { headers }), await ask(port, "/page/cluster", { headers })];
+
+    expect([page.status, page.headers["www-authenticate"]]).toEqual([401, expect.stringContaining("Basic")]);
+    expect([data.status, data.headers["www-authenticate"]]).toEqual([401, undefined]);
+  });
+
   test("shows a user no value that the user may not read", async () => {
     const access = {
       user: "eve",
