@@ -39,6 +39,8 @@ export type {
 } from "./client/features/collections/sorted-set.ts";
 export type { EventStream } from "./client/features/events/buffered-stream.ts";
 export type { KeyEvent, SubscribeOptions } from "./client/features/events/open-streams.ts";
+export type { LoadMany } from "./client/features/loading/get-or-set.ts";
+export type { LoadedRows } from "./client/features/loading/loaded-rows.ts";
 export type { LoadContext } from "./client/features/loading/loader-types.ts";
 export { type LoadOptions, loaded } from "./client/features/loading/options.ts";
 export type { Election, Leader } from "./client/features/locks/election.ts";

@@ -46,7 +46,7 @@ export function instrument(cache: Cache): Cache {
       const startedMs = performance.now();
       try {
         const bound = args.map(inThisSpan);
-        if (name === "getOrSet") bound[1] = reportingHit(bound[1], attributes);
+        if (name.startsWith("getOrSet")) bound[1] = reportingHit(bound[1], attributes);
         const result = await call(...bound);
         if (LOOKUPS.has(name)) attributes["ringhold.hit"] = result !== undefined;
         return result;
@@ -104,7 +104,7 @@ function reportingHit(load: unknown, attributes: Attributes): unknown {
   const onHit = (): void => {
     attributes["ringhold.hit"] = true;
   };
-  return Object.assign((given: unknown): unknown => load(given), { [ON_HIT]: onHit });
+  return Object.assign((...given: unknown[]): unknown => load(...given), { [ON_HIT]: onHit });
 }
 
 function typeOf(error: unknown): string {

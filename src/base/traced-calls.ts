@@ -3,7 +3,7 @@
 
 /** Methods of `Cache`. */
 export const TRACED_CALLS = [
-  ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
+  ...(["get", "getEntry", "getMany", "getOrSet", "getOrSetMany", "has", "size", "take"] as const),
   ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
   ...(["rateLimit", "transaction", "lock", "publish", "ping"] as const),
 ];

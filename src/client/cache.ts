@@ -52,7 +52,8 @@ import { MemberSet } from "./features/collections/member-set.ts";
 import { SortedSet } from "./features/collections/sorted-set.ts";
 import type { EventStream } from "./features/events/buffered-stream.ts";
 import { type KeyEvent, OpenStreams, type SubscribeOptions } from "./features/events/open-streams.ts";
-import { GetOrSet } from "./features/loading/get-or-set.ts";
+import { GetOrSet, type LoadMany } from "./features/loading/get-or-set.ts";
+import type { LoadedRows } from "./features/loading/loaded-rows.ts";
 import type { LoadContext } from "./features/loading/loader-types.ts";
 import type { LoadOptions } from "./features/loading/options.ts";
 import { ReadThrough } from "./features/loading/read-through.ts";
@@ -146,9 +147,10 @@ export class Cache<V = unknown> {
     );
     Object.defineProperty(this, DEFAULT_TTL_MS, { value: this.#context.keep.ttlMs, configurable: true });
     if (this.#context.isNear) startNearCache(driver);
+    const bulk = view?.shared.bulk ?? new BulkRunner(driver, this.#context.order);
     this.#shared = view?.shared ?? {
-      source: new ReadThrough(this.#context),
-      bulk: new BulkRunner(driver, this.#context.order),
+      source: new ReadThrough(this.#context, bulk),
+      bulk,
       locks: new Locks(driver),
       transactions: new PerKeyWaitQueues(),
     };
@@ -251,6 +253,40 @@ export class Cache<V = unknown> {
     options?: LoadOptions | Ttl,
   ): Promise<T> {
     return this.#getOrSet.call(key, load, options);
+  }
+
+  /**
+   * {@link Cache.getOrSet} for a list: returns the values in the order of the keys, and loads all that are
+   * missing or stale in one call of `load`. Keys that another caller is loading are waited for instead. Only
+   * if that load fails or is outdated does `load` run again, for those keys.
+   *
+   * @param load Receives the keys, each once, and `{ signal }`. Returns an array in their order, or a Map by
+   * key. Wrap a value in {@link loaded} to give it its own options.
+   * @param options Options, or just the ttl.
+   * @throws {CacheError} ERR_INVALID_ARGUMENT when `load` returns an array of another length
+   * @example
+   * ```ts
+   * const load = (ids: string[]) => ids.map((id) => ({ id }));
+   * const users = await cache.view("user:").getOrSetMany(["1", "2"], load, "10m");
+   * ```
+   */
+  getOrSetMany<T extends V | undefined, Key extends string = string>(
+    keys: Iterable<Key>,
+    load: LoadMany<Key, readonly T[]>,
+    options?: LoadOptions | Ttl,
+  ): Promise<T[]>;
+  /** A key that the Map lacks has no value, and its other keys are ignored. */
+  getOrSetMany<T extends V | undefined, Key extends string = string>(
+    keys: Iterable<Key>,
+    load: LoadMany<Key, LoadedRows<T>>,
+    options?: LoadOptions | Ttl,
+  ): Promise<(T | undefined)[]>;
+  getOrSetMany(
+    keys: Iterable<string>,
+    load: LoadMany<string, LoadedRows<unknown>>,
+    options?: LoadOptions | Ttl,
+  ): Promise<unknown[]> {
+    return this.#getOrSet.callMany(keys, load, options);
   }
 
   /**

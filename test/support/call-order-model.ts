@@ -275,6 +275,13 @@ class Program {
         this.#store(key, { value, ...keep }, !model.has(key));
         return [cache.getOrSet(key, () => value, options).then(plain), this.#valueOf(key)];
       },
+      getOrSetMany: (key, value) => {
+        const { options, ...keep } = this.#keep();
+        const keys = [key, this.#prng.pick(this.#keys)!, this.#prng.pick(this.#keys)!];
+        for (const each of keys) this.#store(each, { value, ...keep }, !model.has(each));
+        const values = cache.getOrSetMany(keys, (missing) => missing.map(() => value), options);
+        return [values.then((all) => all.map(plain)), keys.map((each) => this.#valueOf(each))];
+      },
       transaction: (key, value) => {
         const other = this.#prng.pick(this.#keys)!;
         const before = this.#valueOf(key);

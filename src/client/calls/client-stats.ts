@@ -44,15 +44,16 @@ const NO_TROUBLE: Readonly<TroubleCounts> = Object.freeze({
   refusals: 0,
 });
 
+type LoadCount = "stale" | "loads" | "loadErrors" | "loadMs" | "loadsAlone" | "notKept";
+
 export class ClientStats {
   #hits = 0;
   #misses = 0;
-  staleTotal = 0;
-  loadsTotal = 0;
-  loadErrorsTotal = 0;
-  loadMsTotal = 0;
-  aloneTotal = 0;
-  lostTotal = 0;
+  readonly #counts = { stale: 0, loads: 0, loadErrors: 0, loadMs: 0, loadsAlone: 0, notKept: 0 };
+
+  count(name: LoadCount, amount = 1): void {
+    this.#counts[name] += amount;
+  }
 
   read(isFound: boolean): void {
     if (isFound) this.#hits++;
@@ -65,12 +66,8 @@ export class ClientStats {
       hits: this.#hits,
       misses: this.#misses,
       hitRatio: reads === 0 ? 0 : this.#hits / reads,
-      stale: this.staleTotal,
-      loads: this.loadsTotal,
-      loadErrors: this.loadErrorsTotal,
-      loadMs: Math.round(this.loadMsTotal),
-      loadsAlone: this.aloneTotal,
-      notKept: this.lostTotal,
+      ...this.#counts,
+      loadMs: Math.round(this.#counts.loadMs),
       ...trouble,
       queued,
       near,

@@ -126,6 +126,20 @@ export class SingleReads {
     return entry !== undefined && this.#context.order.mayServe(name, entry) ? entry : undefined;
   }
 
+  /** For each full key, the entry of the near cache or of the node in this process, if one may answer. */
+  localEntries(
+    names: readonly string[],
+    get: GetOptions,
+    given: Pick<ReadOptions, "near">,
+  ): readonly (GetReply | undefined)[] {
+    const isNear = this.isNear(get, given);
+    const ownReplica = (name: string): GetReply | undefined =>
+      get.readFrom === "nearest" && this.#context.order.mayServe(name)
+        ? this.#driver.readOwnReplica(name, get)
+        : undefined;
+    return names.map((name) => (isNear ? this.nearEntry(name) : undefined) ?? ownReplica(name));
+  }
+
   /** Returns the value from the near cache; `undefined` on a miss. */
   #near(key: string): Promise<unknown> | undefined {
     try {

@@ -72,7 +72,7 @@ function waysOf(race: Race, { calls }: Run, side: number, maySplit: boolean): Or
     return [[], ...(result.mayBeApplied ? whole : []), ...splits.map((way) => way.slice(0, 1))];
   // These read first and then store on condition, so that another write makes them do nothing.
   const hasYielded =
-    name === "getOrSet" ||
+    name.startsWith("getOrSet") ||
     (name.includes("ifVersion") && result.text === "false") ||
     (name === WATCHED_DELETE && result.text.endsWith("*-1"));
   return hasYielded ? [[], ...whole] : whole;
@@ -113,7 +113,7 @@ function isInRealTimeOrder(
 
 /** Whether the call has taken effect when it returns. */
 function isAwaited(race: Race, calls: readonly CallRecord[], side: number): boolean {
-  return !calls[side]!.result.isFailure && race.calls[side] !== "getOrSet";
+  return !calls[side]!.result.isFailure && !race.calls[side]!.startsWith("getOrSet");
 }
 
 /** A read must see the writes that have returned, and may see those in flight. */

@@ -69,7 +69,7 @@ const expire: SdkCall = (cache, own, { model, key }) => {
 };
 
 /** The calls whose effect follows their return. */
-export const DELAYED_CALLS: readonly string[] = ["expire", "getOrSet"];
+export const DELAYED_CALLS: readonly string[] = ["expire", "getOrSet", "getOrSetMany"];
 
 const ANY_KIND: SdkCalls = {
   set,
@@ -95,6 +95,10 @@ const ANY_KIND: SdkCalls = {
   setMany: storing((cache, own, each) => cache.setMany([[own, sdkValueOf(each)]], each.call)),
   getOrSet: storing(
     (cache, own, each) => cache.getOrSet(own, () => sdkValueOf(each), each.call),
+    (isPresent) => !isPresent,
+  ),
+  getOrSetMany: storing(
+    (cache, own, each) => cache.getOrSetMany([own], () => [sdkValueOf(each)], each.call),
     (isPresent) => !isPresent,
   ),
   "transaction set": storing((cache, own, each) =>

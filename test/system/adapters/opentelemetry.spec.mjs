@@ -105,6 +105,27 @@ test("getOrSet reports a miss for all callers that wait for a load, and a hit af
   expect(told().map((span) => span["ringhold.hit"])).toEqual([false, false, true, true]);
 });
 
+test("getOrSetMany reports a hit only if all keys hit, and its load runs inside its span", async () => {
+  const load = (keys, { signal }) => {
+    trace.getTracer("test").startSpan("query").end();
+    return keys.map(() => signal.aborted);
+  };
+
+  await cache.set("list:1", true);
+  spans.reset();
+  await cache.getOrSetMany(["list:1", "list:2"], load);
+  await cache.getOrSetMany(["list:1", "list:2"], load);
+
+  const list = { name: "getOrSetMany", "db.operation.batch.size": 2 };
+  expect(told()).toMatchObject([
+    { name: "query" },
+    { ...list, "ringhold.hit": false },
+    { ...list, "ringhold.hit": true },
+  ]);
+  const [query, first] = spans.getFinishedSpans();
+  expect(query.parentSpanContext.spanId).toBe(first.spanContext().spanId);
+});
+
 test("A transaction is one span, whatever it changes", async () => {
   await cache.transaction((tx) => Promise.all([tx.set("from", 1), tx.set("to", 2)]));
 

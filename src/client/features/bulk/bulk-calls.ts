@@ -1,7 +1,6 @@
 // The calls of `Cache` on many keys. `cache.ts` documents them.
 
 import { isReservedKey } from "../../../base/keys/redis-key-encoding.ts";
-import type { GetReply } from "../../../core/messages/replies.ts";
 import { checkMany, listablePrefixes } from "../../calls/acl-checks.ts";
 import {
   type CallOptions,
@@ -24,7 +23,6 @@ import { invalidate } from "../../calls/invalidate.ts";
 import { resolveKeep } from "../../calls/keep-options.ts";
 import type { SingleReads } from "../../calls/single-reads.ts";
 import type { SingleWrites } from "../../calls/single-writes.ts";
-import type { GetOptions } from "../../core/contract/state-machine-types.ts";
 import { DELETE } from "../../core/order/value-draft.ts";
 import type { ClientDriver } from "../../driver/client-driver.ts";
 import { decodedValue } from "../../driver/waiters.ts";
@@ -67,10 +65,7 @@ export class BulkCalls {
     this.#context.checkAuthorized();
     checkMany(this.#context.caller(), "read", list);
     const get = this.#context.getOptions("value", given);
-    const isNear = this.#reads.isNear(get, given);
-    const found = list.map(
-      (key) => (isNear ? this.#reads.nearEntry(key) : undefined) ?? this.#readOwnReplica(key, get),
-    );
+    const found = this.#reads.localEntries(list, get, given);
     const left = list.filter((_, index) => found[index] === undefined);
     const read = left.length === 0 ? [] : await readMany(this.#runner, left, get, this.#limitsOf(given));
     let next = 0;
@@ -78,11 +73,6 @@ export class BulkCalls {
     const { stats } = this.#context;
     for (const { found } of replies) stats.read(found);
     return replies.map((reply) => decodedValue(reply, this.#context.decode) as T | undefined);
-  }
-
-  #readOwnReplica(key: string, get: GetOptions): GetReply | undefined {
-    const mayRead = get.readFrom === "nearest" && this.#context.order.mayServe(key);
-    return mayRead ? this.#driver.readOwnReplica(key, get) : undefined;
   }
 
   /**

@@ -70,8 +70,8 @@ export class BackgroundRefresh {
   }
 
   #inBackground(plan: LoadPlan, work: () => Promise<void>): void {
-    const done = this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
-    plan.waitUntil?.(done);
+    const done = this.#ports.inFlight.track(work()).catch((error: unknown) => plan.onError(error, plan.key));
+    plan.waitUntil?.(done, plan.key);
   }
 
   /** Reloads and stores the value; resolves to whether it was loaded. Gives up after `waitLimitOf(plan)`. */
@@ -85,7 +85,7 @@ export class BackgroundRefresh {
         resolve(false);
       });
       const failed = (error: unknown): boolean => {
-        plan.onError(error);
+        plan.onError(error, plan.key);
         return false;
       };
       const isLoaded = load.result.then(() => true, failed).finally(cancel);

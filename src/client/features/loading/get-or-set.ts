@@ -1,17 +1,25 @@
-// `Cache.getOrSet`: checks the arguments, and turns them into a plan for `read-through.ts`.
+// `Cache.getOrSet` and `getOrSetMany`: turns their arguments into a plan for `read-through.ts`.
 
 import { ON_HIT, type TracedLoader } from "../../../base/traced-calls.ts";
+import { checkMany } from "../../calls/acl-checks.ts";
 import { checkTtlOptions, invalidArgument, OPTION_NAMES, type Ttl } from "../../calls/arguments.ts";
 import type { CallContext } from "../../calls/call-context.ts";
 import { traceFailure } from "../../calls/diagnostics.ts";
 import { described, fromApplication } from "../../calls/failed-calls.ts";
 import type { SingleReads } from "../../calls/single-reads.ts";
 import type { NearGetOptions } from "../../driver/near-layer.ts";
-import type { LoadContext, LoadedValue, LoadPlan } from "./loader-types.ts";
+import { type LoadedRows, rowsOf } from "./loaded-rows.ts";
+import type { CallPlan, ListPlan, LoadContext, LoadedValue, LoadPlan } from "./loader-types.ts";
 import { type LoadOptions, resolveLoad } from "./options.ts";
 import type { ReadThrough } from "./read-through.ts";
 
 type Load<T> = (context: LoadContext<T>) => T | Promise<T>;
+
+/** The `load` function of `getOrSetMany`. Its signal aborts when no caller waits for any of the keys. */
+export type LoadMany<Key, Rows> = (
+  keys: Key[],
+  context: { readonly signal: AbortSignal },
+) => Rows | Promise<Rows>;
 
 export class GetOrSet {
   readonly #context: CallContext;
@@ -33,7 +41,10 @@ export class GetOrSet {
       if (typeof load !== "function")
         throw invalidArgument("load", "a function that returns the value", load);
       const given = checkTtlOptions<LoadOptions>(options, OPTION_NAMES.getOrSet);
-      const plan = this.#planOf({ key, name }, load, given);
+      const { common, complete } = this.#resolve(load, given);
+      const run = async (context: LoadContext<unknown>): Promise<LoadedValue> =>
+        complete(await runLoad(() => load({ ...context, key } as LoadContext<T>), context.signal));
+      const plan: LoadPlan = { key: name, load: run, ...common };
       if (this.#context.driver.isClosed) await this.#context.rejectClosed();
       const limits = {
         signal: given.signal,
@@ -46,45 +57,71 @@ export class GetOrSet {
     }
   }
 
-  /** @param name The key with the view's prefix. */
-  #planOf<T>({ key, name }: Record<"key" | "name", string>, load: Load<T>, given: LoadOptions): LoadPlan {
-    const { tags, loadTimeoutMs, complete } = resolveLoad(given, this.#context.keep);
-    const run = async (context: LoadContext<unknown>): Promise<LoadedValue> => {
-      let result: T;
-      try {
-        result = await load({ ...context, key } as LoadContext<T>);
-      } catch (error) {
-        throw error === context.signal.reason ? error : fromApplication(error);
-      }
-      return complete(result);
+  async callMany(
+    keys: Iterable<string>,
+    load: LoadMany<string, LoadedRows<unknown>>,
+    options?: LoadOptions | Ttl,
+  ): Promise<unknown[]> {
+    const names = this.#context.fullKeys(keys);
+    if (typeof load !== "function")
+      throw invalidArgument("load", "a function that returns the values of its keys", load);
+    const given = checkTtlOptions<LoadOptions>(options, OPTION_NAMES.getOrSet);
+    const { common, complete } = this.#resolve(load, given);
+    if (this.#context.driver.isClosed) await this.#context.rejectClosed();
+    checkMany(this.#context.caller(), "read", names);
+    const run: ListPlan["load"] = async (missing, signal) => {
+      const own = missing.map((name) => name.slice(this.#context.prefix.length));
+      const passed = [...own];
+      return rowsOf(await runLoad(() => load(passed, { signal }), signal), { keys: own, passed }).map(
+        complete,
+      );
     };
-    const report = (error: unknown): void => {
+    const get = this.#entryGet;
+    const local = this.#reads.localEntries(names, get, given);
+    return this.#readThrough.getMany(
+      { keys: names, load: run, ...common },
+      { signal: given.signal, get, local },
+    );
+  }
+
+  #resolve(load: object, given: LoadOptions): { common: CallPlan; complete(result: unknown): LoadedValue } {
+    const { driver, keep, prefix, stats } = this.#context;
+    const { tags, loadTimeoutMs, complete } = resolveLoad(given, keep);
+    const report = (error: unknown, name: string): void => {
       // Ignore errors of the `onError` handler itself: there is no caller to report them to.
-      new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
+      new Promise((resolve) => resolve(given.onError?.(error, { key: name.slice(prefix.length) }))).catch(
+        () => undefined,
+      );
     };
-    const onError = (error: unknown): void => {
+    const onError = (error: unknown, name: string): void => {
       traceFailure({ operation: "refresh", key: name }, error);
-      report(error);
+      report(error, name);
     };
-    const { waitUntil: extend = this.#context.driver.options.waitUntil } = given;
+    const { waitUntil: extend = driver.options.waitUntil } = given;
     // A platform's function can throw, as outside a request. The call and its store still go on.
     const waitUntil =
       extend &&
-      ((work: Promise<void>): void => void new Promise((resolve) => resolve(extend(work))).catch(onError));
-    const timeoutMs = this.#context.timeoutOf(given);
-    const onHit = (load as TracedLoader)[ON_HIT];
-    const isPatient = given.timeout === undefined && !this.#context.driver.options.isTimeoutGiven;
-    return {
-      key: name,
-      tags: tags.map((tag) => this.#context.driver.hashes.hash32(tag)),
-      timeoutMs,
-      isPatient,
+      ((work: Promise<void>, name: string): void =>
+        void new Promise((resolve) => resolve(extend(work))).catch((error: unknown) => onError(error, name)));
+    const common = {
+      tags: tags.map((tag) => driver.hashes.hash32(tag)),
+      timeoutMs: this.#context.timeoutOf(given),
+      isPatient: given.timeout === undefined && !driver.options.isTimeoutGiven,
       loadTimeoutMs,
-      load: run,
       onError,
       onNotStored: report,
-      onHit,
+      onHit: (load as TracedLoader)[ON_HIT],
       waitUntil,
+      stats,
     };
+    return { common, complete };
+  }
+}
+
+async function runLoad<T>(load: () => T | Promise<T>, signal: AbortSignal): Promise<T> {
+  try {
+    return await load();
+  } catch (error) {
+    throw error === signal.reason ? error : fromApplication(error);
   }
 }

@@ -74,7 +74,7 @@ export async function claimUntilDecided(
     onAsking();
     const claimed = await claimOnce(
       ports,
-      { key: plan.key, tags: plan.tags, timeoutMs, isPatient: plan.isPatient === true },
+      { key: plan.key, tags: plan.tags, timeoutMs, isPatient: plan.isPatient === true, bulk: plan.bulk },
       { isEarly: isTakeover, waitMs: isTakeover ? 1 : waitMs },
     );
     if (claimed instanceof CacheError || claimed.status !== "taken" || claimed.found) return claimed;

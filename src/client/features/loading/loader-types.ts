@@ -4,7 +4,9 @@ import type { ClaimReply } from "../../../core/messages/replies.ts";
 import type { ValueFormat } from "../../../core/messages/values.ts";
 import type { ClientStats } from "../../calls/client-stats.ts";
 import type { CallReply, CallRequest } from "../../core/contract/state-machine-types.ts";
+import type { KeepPlan } from "../../driver/client-settings.ts";
 import type { InFlightWork } from "../../driver/in-flight-work.ts";
+import type { BulkRequests } from "./bulk-requests.ts";
 
 /** The argument that `getOrSet` passes to the application's `load` function. */
 export interface LoadContext<T> {
@@ -19,22 +21,24 @@ export interface LoadContext<T> {
 export type Copy = () => unknown;
 
 /** A loaded value, and how it is to be stored. */
-export interface LoadedValue {
+export interface LoadedValue extends KeepPlan {
   readonly value: unknown;
   /** False if the value is returned to callers but not cached. */
   readonly isStorable: boolean;
-  /** The time to live; 0 for no expiry. */
-  readonly ttlMs: number;
-  readonly staleMs: number;
-  readonly tags: readonly string[];
-  readonly isPinned: boolean;
-  readonly isEvictedLast: boolean;
   /** Negative caching: how long an `undefined` value is remembered; 0 for not at all. */
   readonly emptyMs: number;
 }
 
-export interface LoadPlan {
+/** The load of one key, from when it may start. */
+export interface KeyLoad {
   readonly key: string;
+  readonly abort: AbortController;
+  /** Whether it runs without a load lease, with one, or with one while callers get the old value. */
+  readonly kind: "alone" | "claimed" | "refresh";
+}
+
+/** What a call's options mean for each of its keys. */
+export interface CallPlan {
   /** The hashes of the tags that the call gives its value. The load may add others. */
   readonly tags?: readonly number[] | undefined;
   /** How long to wait for the cache to answer a request. After that, `load` runs without the cache. */
@@ -43,25 +47,50 @@ export interface LoadPlan {
   readonly isPatient?: boolean;
   /** The time limit of the `load` function; 0 for no limit. */
   readonly loadTimeoutMs: number;
-  /** How much of `timeoutMs` the call has used up. With all, the cache is not asked again. @default 0 */
-  readonly spentMs?: number;
-  /** Runs the application's `load` function, and adds the call's storage options to its result. */
-  load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
-  onError(error: unknown): void;
+  onError(error: unknown, key: string): void;
   /** Called when an error keeps the loaded value from being stored. Never throws. */
-  readonly onNotStored?: ((error: unknown) => void) | undefined;
+  readonly onNotStored?: ((error: unknown, key: string) => void) | undefined;
   /** Set if the process may be frozen after the call, unless it waits for this work. Never throws. */
-  readonly waitUntil?: ((work: Promise<void>) => void) | undefined;
+  readonly waitUntil?: ((work: Promise<void>, key: string) => void) | undefined;
   /** Called if the call counts as a hit. */
   readonly onHit?: (() => void) | undefined;
+  readonly stats: ClientStats;
+}
+
+export interface ListPlan extends CallPlan {
+  readonly keys: readonly string[];
+  /** Runs the application's `load` function, and returns each key's result with its storage options. */
+  load(keys: readonly string[], signal: AbortSignal): Promise<readonly LoadedValue[]>;
+}
+
+export interface LoadPlan extends CallPlan {
+  readonly key: string;
+  /** How much of `timeoutMs` the call has used up. With all, the cache is not asked again. @default 0 */
+  readonly spentMs?: number;
+  /**
+   * Runs the application's `load` function, and adds the call's storage options to its result. The keys of a
+   * list have their batch instead.
+   */
+  readonly load:
+    | ((context: LoadContext<unknown>) => Promise<LoadedValue>)
+    | { add(load: KeyLoad): Promise<LoadedValue> };
+  /** Sends the requests of a list's keys. */
+  readonly bulk?: BulkRequests | undefined;
   /** A plain `get`, for when the node refuses `claim`. Set only if the key has not been read yet. */
   read?(): Promise<Copy | undefined>;
   /** Rereads from a quorum a value that a `claim` returned. Set only if the read mode is `quorum`. */
   confirm?(): Promise<Copy | undefined>;
 }
 
-export type ClaimPlan = Pick<LoadPlan, "key" | "tags" | "timeoutMs" | "isPatient">;
+export type ClaimPlan = Pick<LoadPlan, "key" | "tags" | "timeoutMs" | "isPatient" | "bulk">;
+
+export interface LoadOrigin {
+  readonly plan: LoadPlan;
+  readonly loadMs: number;
+  /** The key's version when the load began. */
+  readonly since: number;
+}
 
 export interface Storable {
   readonly value: Uint8Array;
@@ -79,8 +108,8 @@ export interface Encoded {
 }
 
 export interface LoaderPorts {
-  /** Sends a claim with its plan, or a write with the client's timeout. */
-  call(request: CallRequest, plan?: ClaimPlan): Promise<CallReply>;
+  /** Sends a claim with the plan's timeout, or a write with the client's. */
+  call(request: CallRequest, plan: ClaimPlan): Promise<CallReply>;
   /** Gives up the right to load a key, even under overload. Never rejects. */
   release(request: Extract<CallRequest, { kind: "release" }>): Promise<void>;
   /** Whether the node at this address stores a copy of the key. */
@@ -88,10 +117,7 @@ export interface LoaderPorts {
   /** Returns a function that decodes the reply's value; `undefined` if the reply has no value. */
   copyOf(reply: Pick<ClaimReply, "found" | "format" | "value">): Copy | undefined;
   /** Encodes a load's result with its metadata. Throws ERR_INVALID_ARGUMENT for an unstorable value. */
-  encode(
-    loaded: LoadedValue,
-    origin: { readonly key: string; readonly loadMs: number; readonly since: number },
-  ): Encoded;
+  encode(loaded: LoadedValue, origin: LoadOrigin): Encoded;
   nowMs(): number;
   /** The cluster's wall time. */
   wallMs(): number;
@@ -99,6 +125,5 @@ export interface LoaderPorts {
   after(ms: number, run: () => void): () => void;
   /** Like `after`, but the timer does not keep the process alive. */
   later(ms: number, run: () => void): () => void;
-  readonly stats: ClientStats;
   readonly inFlight: InFlightWork;
 }

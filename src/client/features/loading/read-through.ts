@@ -1,11 +1,11 @@
-// Read-through caching (`getOrSet`): a read, followed by a load on a miss.
+// Read-through caching (`getOrSet` and `getOrSetMany`): a read, followed by a load on a miss.
 //
 // Probabilistic early refresh: one reader of a hot value reloads it shortly before it expires, so no caller
 // waits. Each reader decides at random, with a probability that grows as expiry nears and with the load's
 // duration (XFetch: Vattani, Chierichetti and Lowenstein 2015).
 //
 // A caller that expects a miss skips the read and sends a `claim` request, which returns either the value or
-// the right to load it (a load lease).
+// the right to load it (a load lease). A list is read in one bulk call, so its hits cost what `getMany` does.
 
 import { CacheError } from "../../../base/errors.ts";
 import { slotOfKey } from "../../../base/hashing/hash.ts";
@@ -18,12 +18,10 @@ import {
   loadMsOf,
 } from "../../../core/shared/entry-metadata.ts";
 import { unlessAborted } from "../../../io/time/abort-signals.ts";
-import { clearTimeout, setTimeout } from "../../../io/time/real-timers.ts";
+import { clearTimeout, nextTurn, setTimeout } from "../../../io/time/real-timers.ts";
 import type { CallContext } from "../../calls/call-context.ts";
-import type { ClientStats } from "../../calls/client-stats.ts";
 import { traceFailure } from "../../calls/diagnostics.ts";
-import { encodeKept, type Origin } from "../../calls/encode-with-metadata.ts";
-import type { CallReply, CallRequest, GetOptions } from "../../core/contract/state-machine-types.ts";
+import type { CallRequest, GetOptions } from "../../core/contract/state-machine-types.ts";
 import type { Step } from "../../core/order/step.ts";
 import { closedError } from "../../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../../driver/client-driver.ts";
@@ -31,8 +29,11 @@ import type { NearHit } from "../../driver/near-layer.ts";
 import { type Scheduling, SingleWaiter } from "../../driver/waiters.ts";
 import type { OrderedCalls } from "../../order/ordered-calls.ts";
 import type { Decode } from "../../values/value-codec.ts";
+import { BulkRequests, type BulkRunner } from "./bulk-requests.ts";
+import { encodeLoaded, NOTHING } from "./encode-loaded.ts";
+import { ListSignal } from "./list-signal.ts";
 import { Loader } from "./loader.ts";
-import type { Copy, Encoded, LoadedValue, LoadPlan } from "./loader-types.ts";
+import type { CallPlan, Copy, ListPlan, LoadPlan } from "./loader-types.ts";
 import { ReplicaOutages } from "./replica-outages.ts";
 
 interface ReadLimits {
@@ -41,6 +42,14 @@ interface ReadLimits {
   /** The near cache's entry, if it may answer. */
   readonly near: NearHit | undefined;
 }
+
+interface ListLimits extends Omit<ReadLimits, "near"> {
+  /** For each key, the entry in this process that may answer. */
+  readonly local: readonly (GetReply | NearHit | undefined)[];
+}
+
+/** The result of a read; `undefined` if the key's replicas are down, so that it was not sent. */
+type Read = GetReply | CacheError | undefined;
 
 /** The number of entries in the table of recently seen expiry times, which is used to predict misses. */
 const EXPIRY_TABLE_SIZE = 4_096;
@@ -51,7 +60,6 @@ const URGENT: Scheduling = Object.freeze({ priority: "urgent", isPatient: true, 
 const SUB_CALL = Object.freeze({ isSubCall: true });
 /** Error codes that mean the cache did not answer within the caller's timeout. */
 const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
-const NOTHING: Copy = () => undefined;
 
 export class ReadThrough {
   readonly #driver: ClientDriver;
@@ -60,14 +68,14 @@ export class ReadThrough {
   readonly #outages: ReplicaOutages;
   /** When each key's last read value expires, by key hash. Past that time, `getOrSet` skips the read. */
   #expiriesMs: Float64Array | undefined;
-  readonly #stats: ClientStats;
+  readonly #runner: BulkRunner;
   readonly #decode: Decode;
 
-  constructor({ driver, stats, order }: CallContext) {
+  constructor({ driver, order }: CallContext, runner: BulkRunner) {
     this.#order = order;
     this.#driver = driver;
     this.#decode = driver.options.decode;
-    this.#stats = stats;
+    this.#runner = runner;
     const urgent = { ...URGENT, timeoutMs: driver.options.timeoutMs };
     const limits = (): CallLimits => ({ ...URGENT, deadlineMs: driver.nowMs() + driver.options.timeoutMs });
     const closing = new AbortController();
@@ -98,9 +106,11 @@ export class ReadThrough {
     this.#loader = new Loader({
       call: async (request, plan) => {
         const askedMs = driver.nowMs();
-        const { timeoutMs, isPatient } = plan ?? urgent;
-        const own = plan === undefined ? urgent : { timeoutMs, isPatient, isSubCall: true };
-        const reply = await order.call(stepOf(request, plan?.tags ?? []), own).catch((error: unknown) => {
+        const { timeoutMs, isPatient } = plan;
+        const own = request.kind === "write" ? urgent : { timeoutMs, isPatient, isSubCall: true };
+        const step = stepOf(request, plan.tags ?? []);
+        const sender = (step.kind === "unordered" ? undefined : plan.bulk) ?? order;
+        const reply = await sender.call(step, own).catch((error: unknown) => {
           // A node that refuses a claim at once still serves hits.
           if (request.kind === "claim" && isOutage(error) && driver.nowMs() - askedMs >= timeoutMs / 2)
             void this.#outages.suspect(request.key);
@@ -117,12 +127,11 @@ export class ReadThrough {
         return view.preferenceList(slotOfKey(key)).some((id) => view.member(id)?.address === address);
       },
       copyOf: (reply) => this.#copyOf(reply),
-      encode: (loaded, origin) => this.#encode(loaded, origin),
+      encode: (loaded, origin) => encodeLoaded(driver, loaded, origin),
       nowMs: () => driver.nowMs(),
       wallMs: driver.wallMs,
       after: (ms, run) => cancelling(setTimeout(run, ms)),
       later: (ms, run) => cancelling(setTimeout(run, ms).unref()),
-      stats,
       inFlight: driver.inFlight,
     });
     order.onWrite = (write) => this.#loader.onWrite(write);
@@ -136,33 +145,143 @@ export class ReadThrough {
   async get(plan: LoadPlan, { signal, get, near }: ReadLimits): Promise<unknown> {
     signal?.throwIfAborted();
     const { key } = plan;
-    const { options, core, inFlight } = this.#driver;
-    const isQuorum = (options.read ?? core.view.defaultRead) === "quorum";
-    const read = () => this.#readValue(plan, get);
+    const { core, inFlight } = this.#driver;
     inFlight.begin();
     try {
-      if (near === undefined && this.#outages.isDown(key)) {
-        this.#stats.read(false);
-        return await this.#loader.fetch({ ...plan, spentMs: plan.timeoutMs }, signal);
-      }
-      if (near === undefined && !isQuorum && this.#claimsFirst(key))
-        return await this.#loader.fetch({ read, ...plan }, signal);
+      const isDown = near === undefined && this.#outages.isDown(key);
+      if (near === undefined && !isDown && !this.#isQuorum() && this.#claimsFirst(key))
+        return (await this.#loader.fetch({ read: () => this.#readValue(plan, get), ...plan }, signal))();
       const askedMs = near === undefined ? this.#driver.nowMs() : 0;
-      const reply = near ?? (await unlessAborted(this.#read(plan, get), signal));
-      const isFound = !(reply instanceof CacheError) && reply.found;
-      this.#stats.read(isFound);
-      if (!isFound) {
-        const tookMs = near === undefined ? this.#driver.nowMs() - askedMs : 0;
-        const spentMs = spentOn(reply, { tookMs, isInBurst: core.queued > 0 }, plan);
-        const missed = { ...plan, spentMs, ...(isQuorum && { confirm: read }) };
-        return await this.#loader.fetch(missed, signal);
+      const reply = near ?? (isDown ? undefined : await unlessAborted(this.#read(plan, get), signal));
+      plan.stats.read(isHit(reply));
+      if (!isHit(reply)) {
+        const spentMs = spentOn(
+          reply,
+          { tookMs: this.#driver.nowMs() - askedMs, isInBurst: core.queued > 0 },
+          plan,
+        );
+        return (await this.#fetch({ ...plan, spentMs }, get, signal))();
       }
       plan.onHit?.();
-      if (this.#isDueToRenew(reply)) this.#loader.renewals.start(plan);
-      return near === undefined ? this.#decode(reply.format, reply.value) : near.copy(this.#decode);
+      if (isDueToRenew(reply, this.#driver.wallMs)) this.#loader.renewals.start(plan);
+      return this.#valueOf(reply);
     } finally {
       inFlight.end();
     }
+  }
+
+  async getMany(list: ListPlan, limits: ListLimits): Promise<unknown[]> {
+    limits.signal?.throwIfAborted();
+    const { inFlight } = this.#driver;
+    inFlight.begin();
+    try {
+      const askedMs = this.#driver.nowMs();
+      const replies = await this.#readList(list, limits);
+      const read = { tookMs: this.#driver.nowMs() - askedMs, isInBurst: true };
+      // A bulk read fails only after a whole timeout without progress, wherever it has waited.
+      const isPatient = list.isPatient === true && !replies.some((reply) => reply instanceof CacheError);
+      const wallMs = this.#driver.wallMs();
+      const clock = (): number => wallMs;
+      const spentMsOfMisses = new Map<string, number>();
+      const due: string[] = [];
+      const values = replies.map((reply, index) => {
+        const key = list.keys[index]!;
+        list.stats.read(isHit(reply));
+        if (!isHit(reply))
+          spentMsOfMisses.set(key, spentOn(reply, read, { timeoutMs: list.timeoutMs, isPatient }));
+        else if (isDueToRenew(reply, clock)) due.push(key);
+        return isHit(reply) ? this.#valueOf(reply) : undefined;
+      });
+      if (spentMsOfMisses.size === 0) list.onHit?.();
+      if (spentMsOfMisses.size + due.length === 0) return values;
+      const copies = await this.#fetchList(list, { spentMsOfMisses, due }, limits);
+      return values.map((value, index) => (isHit(replies[index]) ? value : copies.get(list.keys[index]!)!()));
+    } finally {
+      inFlight.end();
+    }
+  }
+
+  async #readList(list: ListPlan, { signal, get, local }: ListLimits): Promise<readonly Read[]> {
+    const { keys, timeoutMs, isPatient } = list;
+    const replies: Read[] = [...local];
+    const asked: number[] = [];
+    for (let index = 0; index < keys.length; index++)
+      if (local[index] === undefined && !this.#outages.isDown(keys[index]!)) asked.push(index);
+    if (asked.length === 0) return replies;
+    const steps = asked.map((index): Step => ({ kind: "get", key: keys[index]!, get, select: undefined }));
+    const results = await this.#runner.run(steps, { timeoutMs, isTotalTimeout: !isPatient, signal });
+    signal?.throwIfAborted();
+    for (let at = 0; at < asked.length; at++)
+      replies[asked[at]!] = this.#noteRead(keys[asked[at]!]!, results[at]);
+    return replies;
+  }
+
+  /** Fetches the keys that missed, and starts the refresh of those that are due. One load serves both. */
+  async #fetchList(
+    list: ListPlan,
+    { spentMsOfMisses, due }: { spentMsOfMisses: ReadonlyMap<string, number>; due: readonly string[] },
+    { signal, get }: ListLimits,
+  ): Promise<ReadonlyMap<string, Copy>> {
+    const [load, bulk] = [this.#loader.batchOf(list), new BulkRequests(this.#runner)];
+    const {
+      tags,
+      timeoutMs,
+      isPatient = false,
+      loadTimeoutMs,
+      onError,
+      onNotStored,
+      waitUntil,
+      stats,
+    } = list;
+    // A literal is several times faster than a spread, and leaves out the list of keys.
+    const planOf = (key: string, spentMs: number): LoadPlan => ({
+      key,
+      spentMs,
+      load,
+      bulk,
+      tags,
+      timeoutMs,
+      isPatient,
+      loadTimeoutMs,
+      onError,
+      onNotStored,
+      waitUntil,
+      stats,
+    });
+    const ended = new ListSignal();
+    const keys = [...spentMsOfMisses.keys()];
+    for (const key of due) this.#loader.renewals.start(planOf(key, 0));
+    const fetches = keys.map((key) => this.#fetch(planOf(key, spentMsOfMisses.get(key)!), get, ended));
+    void this.#firstAnswers(bulk).then(() => load.run());
+    try {
+      const copies = await unlessAborted(Promise.all(fetches), signal);
+      return new Map(keys.map((key, index) => [key, copies[index]!]));
+    } catch (error) {
+      ended.abort(error);
+      throw error;
+    }
+  }
+
+  /** Resolves when each key has acted on the answer to its claim, and to the quorum read that may follow. */
+  async #firstAnswers(bulk: BulkRequests): Promise<void> {
+    for (let left = this.#isQuorum() ? 2 : 1; left > 0; left--) {
+      await bulk.answered;
+      await nextTurn();
+    }
+  }
+
+  /** Fetches a key whose read has missed. */
+  #fetch(plan: LoadPlan, get: GetOptions, signal: AbortSignal | ListSignal | undefined): Promise<Copy> {
+    const confirm = () => this.#readValue(plan, get);
+    return this.#loader.fetch(this.#isQuorum() ? { ...plan, confirm } : plan, signal);
+  }
+
+  #isQuorum(): boolean {
+    return (this.#driver.options.read ?? this.#driver.core.view.defaultRead) === "quorum";
+  }
+
+  #valueOf(reply: GetReply | NearHit): unknown {
+    return "copy" in reply ? reply.copy(this.#decode) : this.#decode(reply.format, reply.value);
   }
 
   async #readValue(plan: LoadPlan, get: GetOptions): Promise<Copy | undefined> {
@@ -173,35 +292,6 @@ export class ReadThrough {
   #copyOf({ found, format, value }: Pick<GetReply, "found" | "format" | "value">): Copy | undefined {
     if (!found) return undefined;
     return isNegativeOrPlaceholder({ format, value }) ? NOTHING : () => this.#decode(format, value);
-  }
-
-  #encode(loaded: LoadedValue, origin: Origin & { readonly key: string }): Encoded {
-    const isNothing = loaded.value === undefined;
-    if (isNothing && loaded.emptyMs === 0) return { copy: NOTHING, storable: undefined };
-    const { hashes, core, options } = this.#driver;
-    const plan = isNothing ? { ...loaded, ttlMs: loaded.emptyMs, staleMs: 0 } : loaded;
-    try {
-      const unlimited = { hashes, bytesMax: Number.POSITIVE_INFINITY, useRecords: options.useRecords };
-      const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { isNothing, ...origin });
-      const copy = isNothing ? NOTHING : () => this.#decode(format, bytes);
-      if (!loaded.isStorable) return { copy, storable: undefined };
-      if (bytes.length <= core.view.valueBytesMax) return { copy, storable: { value: bytes, format, ttlMs } };
-      return this.#notStored(copy, origin.key, tooLarge(bytes.length, core.view.valueBytesMax));
-    } catch (error) {
-      if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") {
-        this.#stats.loadErrorsTotal++;
-        throw error;
-      }
-      // The value is too large to encode, so callers get a `structuredClone` of it and it is not cached.
-      const copy: Copy = () => structuredClone(loaded.value);
-      return loaded.isStorable ? this.#notStored(copy, origin.key, error) : { copy, storable: undefined };
-    }
-  }
-
-  #notStored(copy: Copy, key: string, error: CacheError): Encoded {
-    this.#stats.lostTotal++;
-    traceFailure({ operation: "store", key }, error);
-    return { copy, storable: undefined, refusal: error };
   }
 
   /** Whether to skip the read, because a miss is likely. In a burst, reads find the hits far sooner. */
@@ -217,28 +307,37 @@ export class ReadThrough {
       : 0;
   }
 
-  /** Reads the key. Returns a cache error instead of throwing it, so that the caller can load the value. */
-  async #read({ key, timeoutMs }: LoadPlan, get: GetOptions): Promise<GetReply | CacheError> {
-    try {
-      const reply = await new Promise<CallReply>((resolve, reject) => {
-        const step = { kind: "get", key, get, select: undefined } as const;
-        this.#order.start(step, timeoutMs, new SingleWaiter(resolve, reject, SUB_CALL));
-      });
-      this.#recordExpiry(key, reply as GetReply);
-      this.#outages.answered(key);
-      return reply as GetReply;
-    } catch (error) {
-      if (isOutage(error)) void this.#outages.suspect(key);
-      if (error instanceof CacheError && error.code !== "ERR_FORBIDDEN") return error;
-      throw error;
-    }
+  async #read(plan: LoadPlan, get: GetOptions): Promise<GetReply | CacheError> {
+    const { key, timeoutMs, bulk } = plan;
+    const step = { kind: "get", key, get, select: undefined } as const;
+    const result = await (bulk?.call(step, plan).catch((error: unknown) => error) ??
+      new Promise((resolve) =>
+        this.#order.start(step, timeoutMs, new SingleWaiter(resolve, resolve, SUB_CALL)),
+      ));
+    const reply = this.#noteRead(key, result);
+    if (!(reply instanceof CacheError)) this.#recordExpiry(key, reply);
+    return reply;
   }
 
-  #isDueToRenew(reply: GetReply): boolean {
-    if (reply.expiresAt === 0 || !hasMetadata(reply.format, reply.value)) return false;
-    const leftMs = freshUntil(reply) - this.#driver.wallMs();
-    return leftMs < -Math.log(Math.random()) * loadMsOf(reply.value);
+  /** Returns the result of a read. Throws only an error that must not make the caller load the value. */
+  #noteRead(key: string, result: unknown): GetReply | CacheError {
+    if (!(result instanceof Error)) {
+      this.#outages.answered(key);
+      return result as GetReply;
+    }
+    if (isOutage(result)) void this.#outages.suspect(key);
+    if (result instanceof CacheError && result.code !== "ERR_FORBIDDEN") return result;
+    throw result;
   }
+}
+
+function isHit(reply: Read): reply is GetReply & { readonly found: true } {
+  return reply !== undefined && !(reply instanceof CacheError) && reply.found;
+}
+
+function isDueToRenew(reply: GetReply, wallMs: () => number): boolean {
+  if (reply.expiresAt === 0 || !hasMetadata(reply.format, reply.value)) return false;
+  return freshUntil(reply) - wallMs() < -Math.log(Math.random()) * loadMsOf(reply.value);
 }
 
 /** A claim that waits at the node follows one that did not, and must not hold up the key's writes. */
@@ -258,21 +357,17 @@ function isOutage(error: unknown): boolean {
  * have caused its delay. A patient call does not count a wait behind other calls at all.
  */
 function spentOn(
-  reply: unknown,
+  reply: Read,
   { tookMs, isInBurst }: { tookMs: number; isInBurst: boolean },
-  plan: LoadPlan,
+  plan: Pick<CallPlan, "timeoutMs" | "isPatient">,
 ): number {
+  if (reply === undefined) return plan.timeoutMs;
   const error = reply instanceof CacheError ? reply : undefined;
   const wasQueued =
     error === undefined ? isInBurst : error.code === "ERR_OVERLOADED" || "queuedMs" in error.details;
   if (plan.isPatient && wasQueued) return 0;
   if (error === undefined) return Math.min(tookMs, plan.timeoutMs / 2);
   return NO_ANSWER_CODES.includes(error.code) ? plan.timeoutMs : tookMs;
-}
-
-function tooLarge(size: number, sizeMax: number): CacheError {
-  const message = `The loaded value was not stored: it has ${size} bytes, and the limit is ${sizeMax}`;
-  return new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
 }
 
 function cancelling(timer: NodeJS.Timeout): () => void {

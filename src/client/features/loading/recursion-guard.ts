@@ -4,10 +4,12 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 
 interface Frame {
-  readonly key: string;
+  readonly keys: ReadonlySet<string>;
   readonly outer: Frame | undefined;
   isRunning: boolean;
 }
+
+const NO_LOAD: Frame = Object.freeze({ keys: new Set<string>(), outer: undefined, isRunning: false });
 
 export class RecursionGuard {
   readonly #storage = new AsyncLocalStorage<Frame>();
@@ -16,13 +18,13 @@ export class RecursionGuard {
   /** Whether the calling code runs inside a `load` function for this key, directly or indirectly. */
   includes(key: string): boolean {
     for (let frame = this.#storage.getStore(); frame !== undefined; frame = frame.outer)
-      if (frame.isRunning && frame.key === key) return true;
+      if (frame.isRunning && frame.keys.has(key)) return true;
     return false;
   }
 
-  async run<T>(key: string, load: () => Promise<T>): Promise<T> {
+  async run<T>(keys: ReadonlySet<string>, load: () => Promise<T>): Promise<T> {
     const outer = this.#storage.getStore();
-    const frame = { key, outer: outer?.isRunning === true ? outer : undefined, isRunning: true };
+    const frame = { keys, outer: outer?.isRunning === true ? outer : undefined, isRunning: true };
     this.#running++;
     try {
       return await this.#storage.run(frame, load);
@@ -35,7 +37,6 @@ export class RecursionGuard {
 
   /** Runs background work outside the current `load` functions, so that it does not count as recursion. */
   detached<T>(work: () => T): T {
-    const frame = { key: "", outer: undefined, isRunning: false };
-    return this.#running === 0 ? work() : this.#storage.run(frame, work);
+    return this.#running === 0 ? work() : this.#storage.run(NO_LOAD, work);
   }
 }

@@ -51,6 +51,7 @@ describe("A failed call's error has its operation, its key and its caller", () =
     ["get", `v:${KEY}`, (view) => view.get(KEY, { signal })],
     ["getEntry", `v:${KEY}`, (view) => view.getEntry(KEY)],
     ["has", `v:${KEY}`, (view) => view.has(KEY)],
+    ["getOrSetMany", undefined, (view) => view.getOrSetMany([KEY], () => [1])],
     ["getOrSet", `v:${KEY}`, (view) => view.getOrSet(KEY, () => 1)],
     ["set", `v:${KEY}`, (view) => view.set(KEY, 1)],
     ["set", `v:${KEY}`, (view) => view.set(KEY, 1, { signal })],

@@ -156,6 +156,51 @@ describe("getOrSet", () => {
   });
 });
 
+describe("getOrSetMany", () => {
+  const upper = (keys: string[]) => keys.map((key) => key.toUpperCase());
+
+  test("serves rows from the near cache, but not after its client's unawaited delete", async () => {
+    const near = await connect(nodes[0]!.url, { ...TIMEOUT, near: { staleFor: "1m" } });
+    onTestFinished(() => near.close());
+    await near.view("near:").setMany({ a: "old", b: "old" });
+    const read = () => near.view("near:").getOrSetMany(["a", "b"], upper);
+    await expect.poll(() => read().then(() => near.stats().near.hits)).toBeGreaterThan(1);
+
+    void near.delete("near:a");
+
+    expect(await read()).toEqual(["A", "old"]);
+  });
+
+  test("loads once with quorum reads, and passes its stores to waitUntil", async () => {
+    const pending: Promise<void>[] = [];
+    const quorum = await connect(nodes[0]!.url, {
+      ...TIMEOUT,
+      read: "quorum",
+      waitUntil: (work) => pending.push(work),
+    });
+    onTestFinished(() => quorum.close());
+    await one.set("quorum:a", "cached");
+    const load = vi.fn(upper);
+
+    const values = await quorum.view("quorum:").getOrSetMany(["a", "b", "c"], load);
+    await Promise.all(pending);
+
+    expect([values, load.mock.calls.length]).toEqual([["cached", "B", "C"], 1]);
+    expect(await other.getMany(["quorum:b", "quorum:c"])).toEqual(["B", "C"]);
+  });
+
+  test("returns a row that is too large, reports its key, and stores the others", async () => {
+    const onError = vi.fn();
+    const view = one.view("large:");
+
+    const rows = await view.getOrSetMany(["a", "b"], () => ["x".repeat(2 ** 24), "small"], { onError });
+
+    expect(rows.map(({ length }) => length)).toEqual([2 ** 24, 5]);
+    expect(onError.mock.calls).toMatchObject([[{ code: "ERR_TOO_LARGE" }, { key: "a" }]]);
+    expect(await view.getMany(["a", "b"])).toEqual([undefined, "small"]);
+  });
+});
+
 describe("invalidateTags", () => {
   test("ends what was stored with a tag for every client, and nothing else", async () => {
     await one.set("a", 1, { tags: ["x", "y"] });
@@ -221,6 +266,7 @@ test("a lazy client resolves without a node: reads and writes fail, and getOrSet
   await expect(cache.has("k")).rejects.toMatchObject({ code: "ERR_UNREACHABLE" });
   await expect(cache.getMany(["k"])).rejects.toMatchObject({ code: "ERR_UNREACHABLE" });
   expect(await cache.getOrSet("k", async () => 5)).toBe(5);
+  expect(await cache.getOrSetMany(["k", "l"], () => [5, 6])).toEqual([5, 6]);
   await expect(cache.set("k", 1)).rejects.toMatchObject({ code: "ERR_UNREACHABLE", applied: "no" });
   await cache.close();
 });

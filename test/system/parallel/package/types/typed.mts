@@ -20,6 +20,28 @@ export const [first] = await Promise.all([cache.getOrSet("u", ({ key }) => loadU
 same<User>()(first);
 same<string>()(name);
 
+// getOrSetMany returns the rows' type. A Map may lack a row.
+same<User[]>()(
+  await cache.getOrSetMany(["1"], (ids, { signal }) =>
+    Promise.all(ids.map((id) => loadUser(id, { signal }))),
+  ),
+);
+same<User[]>()(
+  await cache.getOrSetMany(new Set(["1"]), () => rows.map((row) => loaded(row, { ttl: 1 })), "5m"),
+);
+same<(User | undefined)[]>()(await cache.getOrSetMany(["1"], (ids) => Promise.all(ids.map(findUser))));
+same<(User | undefined)[]>()(
+  await cache.getOrSetMany(["1"], async (_ids) => new Map(rows.map((row) => [row.id, row]))),
+);
+same<User[]>()(await cache.getOrSetMany<User>(["1"], () => rows));
+same<(User | undefined)[]>()(
+  await cache.view<User>("u:").getOrSetMany(["1"], (ids) => new Map(ids.map((id) => [id, user]))),
+);
+// @ts-expect-error a key is a string
+await cache.getOrSetMany(["1"], () => new Map([[1, user]]));
+// @ts-expect-error the view holds users
+await cache.view<User>("u:").getOrSetMany(["1"], (ids) => ids);
+
 // A loader with results of several types must be async.
 same<User | "none">()(
   await cache.getOrSet("u", async ({ key }) => (key ? loadUser(key) : ("none" as const))),

@@ -61,8 +61,9 @@ describe("Loader", () => {
     key: "k",
     timeoutMs: 30,
     loadTimeoutMs: 0,
+    stats,
     onError: (error) => void errors.push(error),
-    load: async (context) => {
+    load: async (context: LoadContext<unknown>) => {
       loads.push(context);
       return {
         ttlMs: 100,
@@ -78,6 +79,7 @@ describe("Loader", () => {
     },
     ...over,
   });
+  const fetch = async (...given: Parameters<Loader["fetch"]>) => (await loader.fetch(...given))();
   const kinds = () => calls.map(({ kind }) => kind);
   /** Advances the clock by `ms`, and fires the timers that were set for exactly that duration. */
   const fire = async (ms: number) => {
@@ -130,14 +132,13 @@ describe("Loader", () => {
       after: setTimer,
       later: setTimer,
       inFlight: new InFlightWork(),
-      stats,
     });
   });
 
   test("loads by itself when a quorum read does not confirm the value that one replica calls fresh", async () => {
     claims = [{ ...YOURS, ...held(4), status: "fresh" }];
 
-    const value = await loader.fetch(plan(async () => 5, { confirm: async () => undefined }));
+    const value = await fetch(plan(async () => 5, { confirm: async () => undefined }));
 
     expect(value).toBe(5);
   });
@@ -146,7 +147,7 @@ describe("Loader", () => {
     claims = [YOURS];
     const source = deferred<number>();
 
-    const all = [1, 2, 3].map(() => loader.fetch(plan(() => source.promise)));
+    const all = [1, 2, 3].map(() => fetch(plan(() => source.promise)));
     source.resolve(5);
 
     expect(await Promise.all(all)).toEqual([5, 5, 5]);
@@ -164,7 +165,7 @@ describe("Loader", () => {
       { ...NONE, ...held(9), status: "fresh" },
     ];
 
-    expect(await loader.fetch(plan(async () => 1))).toBe(9);
+    expect(await fetch(plan(async () => 1))).toBe(9);
     expect([kinds(), loads]).toEqual([["claim", "claim", "claim"], []]);
     // The first request does not wait. The wait then doubles, so a slow cluster is polled less and less
     // often.
@@ -177,7 +178,7 @@ describe("Loader", () => {
     claims = [{ ...YOURS, ...held(4) }];
     const source = deferred<number>();
 
-    const value = await loader.fetch(plan(() => source.promise));
+    const value = await fetch(plan(() => source.promise));
     const keptBefore = kinds().includes("write");
     source.resolve(5);
     await new Promise(setImmediate);
@@ -189,11 +190,11 @@ describe("Loader", () => {
   test("gives nothing that was loaded before a change to those who came after it", async () => {
     claims = [YOURS, { ...NONE, ...held(9), status: "fresh" }];
     const source = deferred<number>();
-    const early = loader.fetch(plan(() => source.promise));
+    const early = fetch(plan(() => source.promise));
     await vi.waitFor(() => expect(loads).toHaveLength(1));
 
     nowMs++;
-    const late = [1, 2].map(() => loader.fetch(plan(async () => 0)));
+    const late = [1, 2].map(() => fetch(plan(async () => 0)));
     isKept = false;
     source.resolve(5);
 
@@ -204,11 +205,11 @@ describe("Loader", () => {
   test("gives a loaded value to those who came late when nothing newer was there", async () => {
     claims = [YOURS];
     const source = deferred<number>();
-    const early = loader.fetch(plan(() => source.promise));
+    const early = fetch(plan(() => source.promise));
     await vi.waitFor(() => expect(loads).toHaveLength(1));
 
     nowMs++;
-    const late = loader.fetch(plan(async () => 0));
+    const late = fetch(plan(async () => 0));
     source.resolve(5);
 
     expect(await Promise.all([early, late])).toEqual([5, 5]);
@@ -220,7 +221,7 @@ describe("Loader", () => {
     ["its own load fails", { ...YOURS, ...held(4) }, () => Promise.reject(new Error("no database"))],
   ])("sees to a stale value once more, for %s", async (_, answer, load) => {
     claims = [answer, { ...YOURS, ...held(4) }];
-    const value = await loader.fetch(plan(load));
+    const value = await fetch(plan(load));
     const before = loads.length;
 
     await fire(600);
@@ -233,7 +234,7 @@ describe("Loader", () => {
     claims = [YOURS];
     isReplica = true;
 
-    await loader.fetch(plan(async () => 5));
+    await fetch(plan(async () => 5));
     await new Promise(setImmediate);
 
     expect(kinds()).toEqual(["claim", "write"]);
@@ -242,7 +243,7 @@ describe("Loader", () => {
   test("reads for those who may load nothing", async () => {
     claims = [new CacheError("ERR_FORBIDDEN", "reads only")];
 
-    const value = await loader.fetch({ ...plan(async () => 1), read: async () => () => 6 });
+    const value = await fetch({ ...plan(async () => 1), read: async () => () => 6 });
 
     expect([value, loads, stats.snapshot().hits]).toEqual([6, [], 1]);
   });
@@ -250,7 +251,7 @@ describe("Loader", () => {
   test("gives the right back when what was loaded is no value", async () => {
     claims = [YOURS];
 
-    await expect(loader.fetch(plan(async () => Symbol("none")))).rejects.toThrow();
+    await expect(fetch(plan(async () => Symbol("none")))).rejects.toThrow();
     expect(kinds()).toEqual(["claim", "release"]);
   });
 
@@ -258,15 +259,15 @@ describe("Loader", () => {
     claims = [YOURS];
     const reason = new Error("no database");
 
-    await expect(loader.fetch(plan(() => Promise.reject(reason)))).rejects.toBe(reason);
+    await expect(fetch(plan(() => Promise.reject(reason)))).rejects.toBe(reason);
     expect(calls[1]).toMatchObject({ kind: "release", target: "a:1", version: 7, restMs: 500 });
-    expect(stats).toMatchObject({ loadsTotal: 1, loadErrorsTotal: 1 });
+    expect(stats.snapshot()).toMatchObject({ loads: 1, loadErrors: 1 });
   });
 
   test("serves what is stale when the load fails, and lets the source rest", async () => {
     claims = [{ ...YOURS, ...held(4) }];
 
-    const value = await loader.fetch(plan(() => Promise.reject(new Error("no database"))));
+    const value = await fetch(plan(() => Promise.reject(new Error("no database"))));
     await new Promise(setImmediate);
 
     expect([value, errors]).toEqual([4, [new Error("no database")]]);
@@ -276,8 +277,8 @@ describe("Loader", () => {
   test("loads by itself when the cache gives no answer, and keeps nothing", async () => {
     claims = [new CacheError("ERR_UNREACHABLE", "nobody there")];
 
-    expect(await loader.fetch(plan(async () => 8))).toBe(8);
-    expect([kinds(), stats.aloneTotal]).toEqual([["claim"], 1]);
+    expect(await fetch(plan(async () => 8))).toBe(8);
+    expect([kinds(), stats.snapshot().loadsAlone]).toEqual([["claim"], 1]);
   });
 
   test.each([
@@ -288,7 +289,7 @@ describe("Loader", () => {
     async (spentMs, left) => {
       claims = [new CacheError("ERR_TIMEOUT", "No answer")];
 
-      expect(await loader.fetch(plan(async () => 5, { spentMs }))).toBe(5);
+      expect(await fetch(plan(async () => 5, { spentMs }))).toBe(5);
 
       expect(timeouts).toEqual(left);
     },
@@ -298,7 +299,7 @@ describe("Loader", () => {
     claims = [{ ...YOURS, ...held(4) }];
     isKept = false;
 
-    expect(await loader.fetch(plan(async () => 5))).toBe(4);
+    expect(await fetch(plan(async () => 5))).toBe(4);
     await vi.waitFor(() => expect(kinds()).toEqual(["claim", "write", "write"]));
     await new Promise(setImmediate);
     const beforeItIsGone = kinds();
@@ -312,7 +313,7 @@ describe("Loader", () => {
   test("loads by itself when another client takes too long", async () => {
     claims = [{ ...NONE, status: "taken" }];
 
-    expect(await loader.fetch(plan(async () => 8, { loadTimeoutMs: 200 }))).toBe(8);
+    expect(await fetch(plan(async () => 8, { loadTimeoutMs: 200 }))).toBe(8);
     expect(calls.map((call) => call.kind === "claim" && call.isEarly)).toEqual([
       false,
       false,
@@ -328,7 +329,7 @@ describe("Loader", () => {
   ])("%s", async (_, emptyMs, expected) => {
     claims = [YOURS];
 
-    expect(await loader.fetch(plan(async () => undefined, { emptyMs }))).toBeUndefined();
+    expect(await fetch(plan(async () => undefined, { emptyMs }))).toBeUndefined();
     await new Promise(setImmediate);
     expect(kinds()).toEqual(expected);
   });
@@ -338,7 +339,7 @@ describe("Loader", () => {
     const [one, other] = [new AbortController(), new AbortController()];
     const source = deferred<number>();
     const waiting = [one, other].map(({ signal }) =>
-      loader.fetch(
+      fetch(
         plan(() => source.promise),
         signal,
       ),
@@ -362,16 +363,16 @@ describe("Loader", () => {
     claims = [{ ...NONE, status: "taken" }];
     claimMs = 0;
 
-    const value = loader.fetch(plan(async () => 8, { timeoutMs: 1_000 }));
+    const value = fetch(plan(async () => 8, { timeoutMs: 1_000 }));
     for (const ms of [10, 30, 90]) await fire(ms);
 
-    expect([await value, kinds().length, stats.aloneTotal]).toEqual([8, 5, 1]);
+    expect([await value, kinds().length, stats.snapshot().loadsAlone]).toEqual([8, 5, 1]);
   });
 
   test("lets a caller that shares a hung load take over after 30 s", async () => {
     claims = [YOURS, { ...NONE, status: "taken" }];
-    void loader.fetch(plan(() => new Promise(() => {})));
-    const other = loader.fetch(plan(async () => 2));
+    void fetch(plan(() => new Promise(() => {})));
+    const other = fetch(plan(async () => 2));
     await fire(400);
 
     nowMs += 30_000;
@@ -384,7 +385,7 @@ describe("Loader", () => {
 
   test("lets others renew a value whose renewal has hung for 30 s", async () => {
     claims = [{ ...YOURS, ...held(4) }];
-    await loader.fetch(plan(() => new Promise(() => {})));
+    await fetch(plan(() => new Promise(() => {})));
 
     await fire(30_000);
 
@@ -394,7 +395,7 @@ describe("Loader", () => {
   test("rejects and aborts a load that takes longer than it may", async () => {
     claims = [YOURS];
 
-    const late = loader.fetch(plan(() => new Promise(() => {}), { loadTimeoutMs: 200 }));
+    const late = fetch(plan(() => new Promise(() => {}), { loadTimeoutMs: 200 }));
 
     await Promise.all([fire(200), late.catch(() => {})]);
 

@@ -1,0 +1,71 @@
+// Gathers the loads of the keys of one `getOrSetMany`, and runs them in one call of its `load` function.
+//
+// Each key is fetched as by `getOrSet`. The batch runs when the nodes have answered each key's first request.
+// It never waits for a key that another caller loads, so callers with overlapping lists cannot wait for each
+// other in a circle. If such a load fails, its keys come here later, and form a further batch.
+
+import type { LoadRunner } from "./load-runner.ts";
+import type { KeyLoad, ListPlan, LoadedValue, LoaderPorts } from "./loader-types.ts";
+
+/** How long a late key waits for others. Those of one failed load come within a round trip or two. */
+const LINGER_MS = 20;
+
+interface Member extends KeyLoad {
+  resolve(loaded: LoadedValue): void;
+  reject(error: unknown): void;
+}
+
+export class LoadBatch {
+  readonly #list: ListPlan;
+  readonly #runner: LoadRunner;
+  readonly #after: LoaderPorts["after"];
+  readonly #members: Member[] = [];
+  #hasRun = false;
+
+  constructor(list: ListPlan, runner: LoadRunner, after: LoaderPorts["after"]) {
+    this.#list = list;
+    this.#runner = runner;
+    this.#after = after;
+  }
+
+  add({ key, abort, kind }: KeyLoad): Promise<LoadedValue> {
+    if (this.#hasRun && this.#members.length === 0) this.#after(LINGER_MS, () => this.run());
+    return new Promise((resolve, reject) => this.#members.push({ key, abort, kind, resolve, reject }));
+  }
+
+  /** Loads the keys that were added and are still wanted. Later ones run by themselves, after a pause. */
+  run(): void {
+    this.#hasRun = true;
+    const wanted: Member[] = [];
+    for (const member of this.#members.splice(0)) {
+      if (member.abort.signal.aborted) member.reject(member.abort.signal.reason);
+      else wanted.push(member);
+    }
+    if (wanted.length === 0) return;
+    const keys = wanted.map(({ key }) => key);
+    const signal = whenAllAbort(wanted);
+    this.#runner
+      .run(wanted, this.#list, () => this.#list.load(keys, signal))
+      .then(
+        (rows) => {
+          for (const [index, { resolve }] of wanted.entries()) resolve(rows[index]!);
+        },
+        (error: unknown) => {
+          for (const { reject } of wanted) reject(error);
+        },
+      );
+  }
+}
+
+/** Returns a signal that aborts when all loads have. It listens to one of them at a time. */
+function whenAllAbort(loads: readonly KeyLoad[]): AbortSignal {
+  const all = new AbortController();
+  let index = 0;
+  const watchNext = (): void => {
+    while (loads[index]?.abort.signal.aborted === true) index++;
+    if (index < loads.length) loads[index]!.abort.signal.addEventListener("abort", watchNext, { once: true });
+    else all.abort(loads[0]!.abort.signal.reason);
+  };
+  watchNext();
+  return all.signal;
+}

@@ -1,0 +1,409 @@
+// `getOrSetMany` through the whole SDK, on virtual time.
+
+import { describe, expect, test } from "vitest";
+import type { Cache } from "../../../src/client/cache.ts";
+import { loaded } from "../../../src/client/features/loading/options.ts";
+import { budget } from "../../support/budget.ts";
+import { sleep } from "../virtual/timers.ts";
+import { prngFor } from "../world/randomness.ts";
+import { startScene } from "./client-scene.ts";
+
+const keysOf = (count: number, from = 0) => Array.from({ length: count }, (_, index) => `k${from + index}`);
+const upper = (keys: readonly string[]) => keys.map((key) => key.toUpperCase());
+const never = () => new Promise<never>(() => {});
+
+/** A data source that records its queries. A key's row is the key in upper case. */
+function source(delayMs = 0) {
+  const queries: string[][] = [];
+  const load = async (keys: string[]) => {
+    queries.push(keys);
+    await sleep(delayMs);
+    return upper(keys);
+  };
+  return { queries, load };
+}
+
+test("getOrSetMany loads each missing key once, in one call, and returns the values in order", async () => {
+  const { own, other, wait } = await startScene();
+  const { queries, load } = source();
+
+  const values = await own(async (cache) => {
+    void cache.set("v:b", "cached");
+    return cache.view("v:").getOrSetMany(["c", "b", "a", "c"], load);
+  });
+  await wait(50);
+  const again = await other((cache) => cache.view("v:").getOrSetMany(new Set(["a", "c"]), load));
+
+  expect([values, again, queries]).toEqual([["C", "cached", "A", "C"], ["A", "C"], [["c", "a"]]]);
+  expect(await own(async (cache) => cache.stats())).toMatchObject({ hits: 1, misses: 3, loads: 1 });
+});
+
+test("getOrSetMany does not call load when the list is empty", async () => {
+  const { own } = await startScene();
+
+  expect(await own((cache) => cache.getOrSetMany([], never))).toEqual([]);
+});
+
+test("getOrSetMany gives each place of a repeated key its own copy", async () => {
+  const { own } = await startScene();
+
+  const [first, second] = await own((cache) => cache.getOrSetMany(["a", "a"], () => [{ at: new Date(0) }]));
+
+  expect(first).toEqual(second);
+  expect(first).not.toBe(second);
+});
+
+test("getOrSetMany stores a Map's rows with their own options, absences for emptyFor, and no other key", async () => {
+  const { own } = await startScene();
+  const rows = new Map([
+    ["a", loaded(1, { ttl: "1h", tags: ["own"] })],
+    ["b", 2],
+    ["foreign", 3],
+  ]);
+
+  await own(async (cache) => {
+    const options = { tags: ["all"], emptyFor: 500 };
+    expect(await cache.getOrSetMany(["a", "b", "none"], () => rows, options)).toEqual([1, 2, undefined]);
+    expect(await cache.getEntry("a")).toMatchObject({ tags: ["all", "own"], expiresAt: expect.any(Number) });
+    expect(await cache.getEntry("b")).toEqual({ value: 2, tags: ["all"], version: expect.any(Number) });
+    expect(await cache.has("foreign")).toBe(false);
+    expect(await cache.getOrSetMany(["none"], never)).toEqual([undefined]);
+    await sleep(600);
+    expect(await cache.getOrSetMany(["none"], upper)).toEqual(["NONE"]);
+  });
+});
+
+test.each<[string, (keys: string[]) => unknown]>([
+  ["an array of 1 rows for 2 keys", () => [1]],
+  ["an array of 3 rows for 2 keys", () => [1, 2, 3]],
+  ["an array after it had reordered its keys", (keys) => keys.sort()],
+  ["a Map with a key that is not a string", () => new Map([[1, "one"]])],
+  ["neither a Map nor an array", () => ({ 1: "one" })],
+  ["neither a Map nor an array", () => undefined],
+])("getOrSetMany rejects, stores nothing and frees the keys when load returns %s", async (text, load) => {
+  const { own, other, msOf } = await startScene();
+
+  const error = await own((cache) =>
+    cache.getOrSetMany(["2", "1"], load as never, { emptyFor: "1h" }).catch((thrown) => thrown),
+  );
+  const ms = await other((cache) =>
+    msOf(async () => expect(await cache.getOrSetMany(["2", "1"], () => ["b", "a"])).toEqual(["b", "a"])),
+  );
+
+  expect(error).toMatchObject({ code: "ERR_INVALID_ARGUMENT", details: { operation: "getOrSetMany" } });
+  expect(error.message).toContain(text);
+  expect(ms).toBeLessThan(200);
+});
+
+test("getOrSetMany stores no row that was written, deleted or invalidated during its load", async () => {
+  const { own, other, wait } = await startScene();
+  const keys = ["set", "deleted", "tagged", "view:cleared", "kept"];
+  const load = () => sleep(500).then(() => keys.map((key) => loaded("old", { tags: [key] })));
+
+  const [call] = await own(async (cache) => [cache.getOrSetMany(keys, load)]);
+  await wait(50);
+  await other((cache) =>
+    Promise.all([
+      cache.set("set", "new"),
+      cache.delete("deleted"),
+      cache.invalidateTags("tagged"),
+      cache.view("view:").clear(),
+    ]),
+  );
+  await own(() => call!);
+  await wait(50);
+
+  expect(await other((cache) => cache.getMany(keys))).toEqual([
+    "new",
+    undefined,
+    undefined,
+    undefined,
+    "old",
+  ]);
+});
+
+test("getOrSetMany does not return a row that was loaded before its client's delete", async () => {
+  const { own } = await startScene();
+
+  const values = await own(async (cache) => {
+    void cache.getOrSetMany(["a", "b"], () => sleep(100).then(() => ["old", "old"]));
+    await sleep(50);
+    void cache.delete("a");
+    return cache.getOrSetMany(["a", "b"], (keys) => keys.map(() => "new"));
+  });
+
+  expect(values).toEqual(["new", "old"]);
+});
+
+describe("getOrSetMany with stale rows", () => {
+  const KEEP = { ttl: 100, staleFor: "1h" };
+  async function startStale() {
+    const scene = await startScene();
+    await scene.own((cache) => cache.setMany({ a: "stale", b: "stale" }, KEEP));
+    await scene.wait(200);
+    return scene;
+  }
+
+  test("returns them at once, and refreshes them in one load for all clients", async () => {
+    const { own, other, wait, msOf } = await startStale();
+    const { queries, load } = source(300);
+    const read = (cache: Cache) =>
+      msOf(async () => expect(await cache.getOrSetMany(["a", "b"], load)).toEqual(["stale", "stale"]));
+
+    const ms = [await own(read), await other(read)];
+    await wait(2_000);
+
+    expect(Math.max(...ms)).toBeLessThan(100);
+    expect([queries, await other((cache) => cache.getMany(["a", "b"]))]).toEqual([[["a", "b"]], ["A", "B"]]);
+  });
+
+  test("refreshes them in the load of the missing rows", async () => {
+    const { own } = await startStale();
+    const { queries, load } = source();
+
+    const values = await own((cache) => cache.getOrSetMany(["a", "c"], load));
+
+    expect([values, queries]).toEqual([["stale", "C"], [["a", "c"]]]);
+  });
+
+  test("reports each key of a failed refresh to onError, and keeps the rows", async () => {
+    const { own, wait } = await startStale();
+    const failed: string[] = [];
+    const options = { onError: (_: unknown, { key }: { key: string }) => failed.push(key) };
+    const read = (cache: Cache) => cache.getOrSetMany(["a", "b"], () => Promise.reject(new Error()), options);
+
+    await own(read);
+    await wait(100);
+
+    expect([failed, await own(read)]).toEqual([
+      ["a", "b"],
+      ["stale", "stale"],
+    ]);
+  });
+});
+
+test("getOrSetMany refreshes rows ahead of their expiry, so that a frequent reader never misses", async () => {
+  const { own } = await startScene();
+  const { queries, load } = source(200);
+
+  const { misses } = await own(async (cache) => {
+    for (let count = 0; count < 600; count++)
+      await Promise.all([cache.getOrSetMany(["a", "b"], load, "2s"), sleep(5)]);
+    return cache.stats();
+  });
+
+  expect(queries.length).toBeGreaterThan(1);
+  expect(misses).toBe(2);
+});
+
+describe("getOrSetMany beside other callers", () => {
+  test("shares each key's load with the lists and getOrSet calls of its client", async () => {
+    const { own } = await startScene();
+    const { queries, load } = source(100);
+    const one = (cache: Cache, key: string) => cache.getOrSet(key, async () => (await load([key]))[0]);
+
+    const values = await own((cache) =>
+      Promise.all([
+        one(cache, "a"),
+        cache.getOrSetMany(["a", "b", "c"], load),
+        cache.getOrSetMany(["d", "c", "b"], load),
+        sleep(50).then(() => one(cache, "d")),
+      ]),
+    );
+
+    expect(values).toEqual(["A", ["A", "B", "C"], ["D", "C", "B"], "D"]);
+    expect(queries).toEqual([["a"], ["b", "c"], ["d"]]);
+  });
+
+  test.each(keysOf(budget(6, 3)).map((_, index) => index + 1))(
+    "loads each key once and at the same time as a client with the reversed list, seed %i",
+    async (seed) => {
+      const { own, other, msOf } = await startScene({ seed });
+      const sources = [source(500), source(500)];
+      const lists = [keysOf(60), keysOf(60, 20).reverse()];
+      const begin = (index: number) => async (cache: Cache) => [
+        msOf(async () =>
+          expect(await cache.getOrSetMany(lists[index]!, sources[index]!.load)).toEqual(upper(lists[index]!)),
+        ),
+      ];
+
+      const calls = [...(await own(begin(0))), ...(await other(begin(1)))];
+      const ms = await own(() => Promise.all(calls));
+
+      expect(sources.map(({ queries }) => queries.length)).toEqual([1, 1]);
+      expect(sources.flatMap(({ queries }) => queries.flat()).sort()).toEqual(keysOf(80).sort());
+      expect(Math.max(...ms)).toBeLessThan(900);
+    },
+  );
+
+  test("loads the keys of another client's failed load in one further call", async () => {
+    const { own, other, wait } = await startScene();
+    const { queries, load } = source();
+    const error = new Error("no database");
+
+    const [failed] = await other(async (cache) => [
+      cache
+        .getOrSetMany(keysOf(6), () => sleep(200).then(() => Promise.reject(error)))
+        .catch((thrown) => thrown),
+    ]);
+    await wait(100);
+    const values = await own((cache) => cache.getOrSetMany(keysOf(8), load));
+
+    expect([await failed, values]).toEqual([error, upper(keysOf(8))]);
+    expect(queries.map((keys) => keys.toSorted())).toEqual([keysOf(2, 6), keysOf(6)]);
+  });
+});
+
+describe("getOrSetMany with a load that hangs", () => {
+  test.each([
+    ["loadTimeout", { code: "ERR_TIMEOUT" }],
+    ["an abort", { message: "aborted" }],
+  ])("rejects, aborts the load's signal and frees the keys after %s", async (how, error) => {
+    const { own, other, msOf } = await startScene();
+    const abort = new AbortController();
+    let reason: unknown;
+    const hang = (_: string[], { signal }: { signal: AbortSignal }) => {
+      signal.addEventListener("abort", () => (reason = signal.reason));
+      if (how === "an abort") void sleep(100).then(() => abort.abort(new Error("aborted")));
+      return never();
+    };
+
+    await own((cache) => {
+      const call = cache.getOrSetMany(keysOf(5), hang, { loadTimeout: 200, signal: abort.signal });
+      return expect(call).rejects.toMatchObject(error);
+    });
+    const ms = await other((cache) => msOf(() => cache.getOrSetMany(keysOf(5), upper)));
+
+    expect(reason).toMatchObject(error);
+    expect(ms).toBeLessThan(200);
+  });
+
+  test("keeps the load running after an abort while another caller waits for one of its keys", async () => {
+    const { own } = await startScene();
+    const abort = new AbortController();
+    const load = (keys: string[], { signal }: { signal: AbortSignal }) =>
+      sleep(200).then(() => keys.map(() => signal.aborted));
+
+    const results = await own(async (cache) => {
+      const list = cache.getOrSetMany(["a", "b"], load, { signal: abort.signal }).catch((reason) => reason);
+      void sleep(150).then(() => abort.abort("aborted"));
+      await sleep(100);
+      return Promise.all([list, cache.getOrSet("b", never)]);
+    });
+
+    expect(results).toEqual(["aborted", false]);
+  });
+});
+
+test.each([0, 1, 2, 3, 4, 6, 8])("getOrSetMany frees its keys when it is aborted after %i ms", async (ms) => {
+  const { own, other, msOf } = await startScene();
+  const abort = new AbortController();
+
+  await own((cache) => {
+    void sleep(ms).then(() => abort.abort("aborted"));
+    return expect(cache.getOrSetMany(keysOf(20), never, { signal: abort.signal })).rejects.toBe("aborted");
+  });
+
+  expect(await other((cache) => msOf(() => cache.getOrSetMany(keysOf(20), upper)))).toBeLessThan(300);
+});
+
+test("getOrSetMany rejects when its load requests one of its own keys", async () => {
+  const { own } = await startScene();
+
+  const call = own((cache) => cache.getOrSetMany(["a", "b"], () => cache.getOrSetMany(["c", "b"], upper)));
+
+  await expect(call).rejects.toThrow("a loader requests its own key");
+});
+
+test("getOrSetMany loads once within its timeout when the client is cut off, and then at once", async () => {
+  const { own, cutOwn, msOf, wait } = await startScene();
+  const { queries, load } = source();
+  const read = (cache: Cache) =>
+    msOf(async () => expect(await cache.getOrSetMany(keysOf(50), load)).toEqual(upper(keysOf(50))));
+  cutOwn();
+
+  const firstMs = await own(read);
+  await wait(1_500);
+  const laterMs = await own(read);
+
+  expect(queries).toEqual([keysOf(50), keysOf(50)]);
+  expect(firstMs).toBeLessThan(1_100);
+  // Any call of an outage may wait 200 ms for a new connection.
+  expect(laterMs).toBeLessThan(250);
+  expect(await own(async (cache) => cache.stats())).toMatchObject({ loads: 2, loadsAlone: 2 });
+});
+
+test("getOrSetMany loads once when two of three nodes are down", async () => {
+  const { own, world } = await startScene();
+  const { queries, load } = source();
+  world.crash("n1");
+  world.crash("n2");
+
+  expect(await own((cache) => cache.getOrSetMany(keysOf(50), load))).toEqual(upper(keysOf(50)));
+  expect(queries).toHaveLength(1);
+});
+
+test("close waits until the rows of getOrSetMany are stored", async () => {
+  const { own, other } = await startScene();
+
+  await own(async (cache) => {
+    const call = cache.getOrSetMany(keysOf(20), source(50).load);
+    await Promise.all([call, cache.close()]);
+  });
+
+  expect(await other((cache) => cache.getMany(keysOf(20)))).toEqual(upper(keysOf(20)));
+});
+
+test("getOrSetMany loads 3,000 keys in one call, and the client's other calls do not wait for them", async () => {
+  const { own, msOf } = await startScene();
+  const { queries, load } = source();
+  const keys = keysOf(3_000);
+
+  const { listMs, slowestMs } = await own(async (cache) => {
+    let [isDone, slowestMs] = [false, 0];
+    const list = msOf(async () => {
+      await cache.getOrSetMany(keys, load);
+      expect(await cache.getMany(keys)).toEqual(upper(keys));
+    }).finally(() => (isDone = true));
+    while (!isDone) slowestMs = Math.max(slowestMs, await msOf(() => cache.get("other")));
+    return { listMs: await list, slowestMs };
+  });
+
+  expect(queries).toEqual([keys]);
+  expect(slowestMs).toBeLessThan(listMs / 10);
+});
+
+test.each(keysOf(budget(12, 3)).map((_, index) => index + 1))(
+  "getOrSetMany of two clients returns no row older than an invalidation when a node is killed, seed %i",
+  async (seed) => {
+    const { world, own, other } = await startScene({ seed, nodes: 3 + (seed % 2) });
+    const prng = prngFor(seed, "lists");
+    // The database's version, and the last one whose invalidation has ended.
+    let [version, invalidated] = [0, 0];
+    const load = (keys: string[]) => {
+      const rows = keys.map((key) => ({ key, version }));
+      return sleep(prng.below(30)).then(() => rows);
+    };
+    const reader = async (cache: Cache) => {
+      for (let count = 0; count < 25; count++) {
+        const [keys, least] = [keysOf(1 + prng.below(12), prng.below(12)), invalidated];
+        const rows = await cache.getOrSetMany(keys, load, { tags: ["rows"] });
+        expect(rows.map(({ key }) => key)).toEqual(keys);
+        expect(Math.min(...rows.map((row) => row.version))).toBeGreaterThanOrEqual(least);
+        await sleep(prng.below(20));
+      }
+    };
+    const writer = async (cache: Cache) => {
+      while (version < 15) {
+        await sleep(prng.below(60));
+        version++;
+        await cache.invalidateTags("rows");
+        invalidated = version;
+      }
+    };
+
+    world.queue.after(prng.below(300), () => world.crash("n2"));
+    const [begun] = await other(async (cache) => [Promise.all([reader(cache), reader(cache)])]);
+    await own((cache) => Promise.all([begun, reader(cache), reader(cache), writer(cache)]));
+  },
+);
