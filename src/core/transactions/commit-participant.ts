@@ -46,6 +46,7 @@ import type { Now } from "../state-machine.ts";
 import { invalidatedEntryOf, isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 import { judgeIntent } from "./judge-intent.ts";
+import { lifetimeOf } from "./record-lifetime.ts";
 
 /**
  * How long a key's first replica waits before it aborts an undecided transaction. The second replica waits
@@ -54,20 +55,8 @@ import { judgeIntent } from "./judge-intent.ts";
  */
 const ABORT_AFTER_MS = 1_000;
 export const ABORT_UNREACHABLE_MS = 200;
-/**
- * TTL of a transaction's commit record. Two minutes suffice: a node that is cut off for one minute is removed
- * from the ring and must copy its data again, so it no longer needs the record.
- */
-const RECORD_MS = 120_000;
-/** This long after a key was prepared, a missing commit record proves nothing: it may have expired. */
-const LOST_MS = 90_000;
 /** TTL of a transaction's commit record that is loaded from a snapshot, counted from the time of loading. */
 const LOADED_RECORD_MS = 900_000;
-/**
- * For this long after all nodes restart, an interrupted transaction without a commit record counts as
- * undecided, even if `LOST_MS` has passed.
- */
-const RESTART_GRACE_MS = 600_000;
 /** The most transaction outcomes cached. Beyond it the oldest is dropped, and looked up again if needed. */
 const OUTCOMES_MAX = 20_000;
 /** The most undecided transactions tracked. Further ones are resolved only when their keys are accessed. */
@@ -220,7 +209,7 @@ export class CommitParticipant implements PreparedValues {
       const before = { ...entry, ...prepared.before };
       const verdict = judgeIntent({
         record,
-        mayBeExpired: this.#isLost(prepared.preparedMs, at),
+        mayBeExpired: this.#isLost(prepared.record, prepared.preparedMs, at),
         // The intent's version comes from another clock than the record's, and may be the higher one.
         mayBeCleared:
           this.#parts.cutoffs.stampOfClear(cleared) >= Math.min(entry.version, stampOf(prepared.preparedMs)),
@@ -265,7 +254,7 @@ export class CommitParticipant implements PreparedValues {
     then: (outcome: TransactionOutcome | undefined, now: Now) => void,
   ): void {
     const value = isCommitted ? COMMITTED : ABORTED;
-    const expiresAt = Math.ceil(now.wallMs + RECORD_MS);
+    const expiresAt = Math.ceil(now.wallMs + lifetimeOf(record).ttlMs);
     const fields = { format: VALUE_FORMAT.bytes, expiresAt, condition: "absent", ifVersion: 0 } as const;
     const change = { type: "put", value, ...fields } as const;
     const answered = (reply: OwnReply, at: Now) => {
@@ -278,7 +267,7 @@ export class CommitParticipant implements PreparedValues {
 
   /** Whether the record of a transaction that began `ageMs` ago may have expired or been cleared. */
   mayBeRemoved(record: string, ageMs: number, now: Now): boolean {
-    return ageMs > LOST_MS || this.mayBeCleared(record, ageMs, now);
+    return ageMs > lifetimeOf(record).lostMs || this.mayBeCleared(record, ageMs, now);
   }
 
   mayBeCleared(record: string, ageMs: number, { wallMs }: Now): boolean {
@@ -405,7 +394,8 @@ export class CommitParticipant implements PreparedValues {
       if (outcome !== undefined) for (const key of keys) this.#parts.repair(key, at);
     };
     const untilMs = now.monoMs + this.#parts.requestMsMax;
-    if (!this.#isLost(open.preparedMs, now)) this.decide(record, { isCommitted: false, untilMs }, now, heard);
+    if (!this.#isLost(record, open.preparedMs, now))
+      this.decide(record, { isCommitted: false, untilMs }, now, heard);
     else
       this.readRecord(record, now, (outcome, at) =>
         heard(outcome === "unknown" ? undefined : (outcome ?? "lost"), at),
@@ -413,11 +403,12 @@ export class CommitParticipant implements PreparedValues {
   }
 
   /** Whether the commit record of a transaction that was prepared at `preparedMs` may have expired. */
-  #isLost(preparedMs: number, { wallMs }: Now): boolean {
+  #isLost(record: string, preparedMs: number, { wallMs }: Now): boolean {
+    const { lostMs, restartGraceMs } = lifetimeOf(record);
     const restartedMs = this.#parts.restartedMs();
     const isInterrupted =
-      restartedMs !== undefined && preparedMs < restartedMs && wallMs - restartedMs < RESTART_GRACE_MS;
-    return !isInterrupted && wallMs - preparedMs > LOST_MS;
+      restartedMs !== undefined && preparedMs < restartedMs && wallMs - restartedMs < restartGraceMs;
+    return !isInterrupted && wallMs - preparedMs > lostMs;
   }
 }
 
@@ -439,6 +430,8 @@ export function asLoaded(
   { writtenMs, loadedMs }: Record<"writtenMs" | "loadedMs", number>,
 ): Entry {
   const isFreshRecord =
-    isRecordKey(entry.key) && entry.value !== undefined && entry.expiresAt <= writtenMs + 2 * RECORD_MS;
+    isRecordKey(entry.key) &&
+    entry.value !== undefined &&
+    entry.expiresAt <= writtenMs + 2 * lifetimeOf(entry.key).ttlMs;
   return isFreshRecord ? { ...entry, expiresAt: Math.ceil(loadedMs + LOADED_RECORD_MS) } : entry;
 }

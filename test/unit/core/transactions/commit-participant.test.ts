@@ -4,6 +4,7 @@ import type { TransactionItem } from "../../../../src/core/messages/values.ts";
 import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { isPrepared } from "../../../../src/core/store/entry.ts";
 import { COMMIT_WAIT_MS } from "../../../../src/core/transactions/commit-coordinator.ts";
+import { briefRecordKeyOf } from "../../../../src/core/transactions/record-lifetime.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
@@ -308,5 +309,32 @@ describe("a prepared, undecided write", () => {
 
     expect(repair.status).toBe("ring");
     expect(isPrepared(trio.entryIn("b", keys[0]!)!)).toBe(true);
+  });
+});
+
+describe("a transaction with a brief record", () => {
+  function makeBrief(): void {
+    makeTrio();
+    const records = Array.from({ length: 200 }, (_, index) => briefRecordKeyOf(`t${index}`));
+    record = records.find((key) => trio.a.ring.ownerOf(slotOfKey(key)) === "a")!;
+  }
+
+  it("keeps its record for ten seconds", () => {
+    makeBrief();
+
+    trio.write(record, { type: "commit", items: keys.map((key) => item(key)) });
+
+    expect(trio.entryIn("b", record)?.expiresAt).toBe(trio.now.wallMs + 10_000);
+  });
+
+  it.each([
+    [4_900, "old"],
+    [5_100, undefined],
+  ])("that is missing after %i ms leaves its keys %s", (ageMs, left) => {
+    makeBrief();
+    trio.run(WALL_MS + ageMs - trio.now.wallMs);
+    leavePrepared();
+
+    expect(keys.map((key) => textOf(trio.reply(trio.get(key))))).toEqual([left, left]);
   });
 });
