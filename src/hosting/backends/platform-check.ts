@@ -2,7 +2,7 @@
 // could hold the same lock. Tests and builds run on such platforms too, as one instance.
 
 import { CacheError } from "../../base/errors.ts";
-import { isBuild, isTestRun, type ProcessFacts } from "../channel/run-kind.ts";
+import { isTestOrBuild, type ProcessFacts } from "../channel/run-kind.ts";
 import { isSwitchedOn } from "../settings.ts";
 
 /** For each platform that runs several instances, a variable that it sets. */
@@ -32,7 +32,7 @@ export function checkPlatform(facts: ProcessFacts): void {
   const platform = Object.entries(PLATFORMS).find(([name]) => env[name])?.[1];
   if (platform === undefined || isSwitchedOn("RINGHOLD_LOCAL", env)) return;
   // Vercel's tools also set its variables on a developer's machine.
-  if (isTestRun(facts) || isBuild(facts) || env.VERCEL_ENV === "development") return;
+  if (isTestOrBuild(facts) || env.VERCEL_ENV === "development") return;
   throw new CacheError(
     "ERR_INVALID_OPTION",
     `Cannot use a local cache on ${platform}, where instances would share no keys and could all hold the same ` +

@@ -4,7 +4,7 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { applicationOf } from "../../../src/hosting/channel/application-identity.ts";
 
 let root: string;
@@ -59,6 +59,9 @@ describe("applicationOf", () => {
     [true, "/usr/local/bin/mocha", {}],
     [true, "/app/check.js", { npm_lifecycle_event: "test:unit" }],
     [true, "/app/server.js", { TEST_WORKER_INDEX: "0" }],
+    [true, "/app/server.js", { JEST_WORKER_ID: "1", NODE_ENV: "development" }],
+    [false, "/app/server.js", { JEST_WORKER_ID: "1", NODE_ENV: "production" }],
+    [false, "/app/node_modules/jest-worker/build/processChild.js", { JEST_WORKER_ID: "1" }],
     [false, "/app/server.js", { npm_lifecycle_event: "testnet" }],
     [false, "/app/node_modules/tapestry/cli.js", {}],
     [false, "/home/mocha/server.js", {}],
@@ -66,6 +69,16 @@ describe("applicationOf", () => {
     const name = applicationOf({ argv: ["node", script], env, cwd: () => root }, "shop");
 
     expect(name).toBe(isTest ? "shop (test)" : "shop");
+  });
+
+  test("counts a worker as a test when it runs a test file of Jest", () => {
+    const argv = ["node", "/app/node_modules/jest-worker/build/processChild.js"];
+    vi.stubGlobal(Symbol.for("jest-native-promise"), Promise);
+    onTestFinished(() => void vi.unstubAllGlobals());
+
+    expect(applicationOf({ argv, env: { NODE_ENV: "production" }, cwd: () => root }, "shop")).toBe(
+      "shop (test)",
+    );
   });
 
   test("prefers the cluster name, and keeps tests apart", () => {
