@@ -1,11 +1,14 @@
 // Query cache for Drizzle. Drizzle's own protocol cannot keep a cache right: it invalidates while a write is
-// still running, stores whatever a query returned, and hides transactions. So `trackWrites` takes over the
-// statements of a database (`internal/drizzle-statements.ts`), and an untracked database caches nothing.
+// still running, stores whatever a query returned, and hides transactions. So the cache finds the database's
+// sessions (`internal/drizzle-sessions.ts`) and takes over their statements (`internal/drizzle-statements.ts`).
+// In a bundle it needs `trackWrites` for that, and otherwise caches nothing.
 
 import { CacheError } from "../base/errors.ts";
 import type { Cache, Ttl } from "../index.ts";
+import { ManualQueries } from "./internal/drizzle-manual-queries.ts";
 import { CachedQueries } from "./internal/drizzle-queries.ts";
-import { type Database, trackStatements } from "./internal/drizzle-statements.ts";
+import { hookSessions } from "./internal/drizzle-sessions.ts";
+import { type Database, maybeTrack, type Session } from "./internal/drizzle-statements.ts";
 import { failureReporter } from "./internal/failure-reporter.ts";
 import { refuseOptions } from "./internal/known-options.ts";
 
@@ -32,7 +35,10 @@ export interface QueryExpiry {
   readonly pxat?: number;
 }
 
-/** The interface that Drizzle requires of its `cache`. */
+/**
+ * The interface that Drizzle requires of its `cache`. If you call it yourself, follow each miss of `get` with a
+ * `put`, and each commit with `onMutate`.
+ */
 export interface QueryCache {
   strategy(): "explicit" | "all";
   get(key: string): Promise<unknown[] | undefined>;
@@ -41,11 +47,12 @@ export interface QueryCache {
 }
 
 /**
- * A `cache` for a Drizzle database, which must then be passed to {@link trackWrites}.
+ * A `cache` for a Drizzle database. A write invalidates its tables when it has been committed. Rows are
+ * stored only if no write overlapped their query, and never in a transaction.
  *
  * @example
  * ```ts
- * const db = trackWrites(drizzle(client, { cache: queryCache(cache) }));
+ * const db = drizzle(client, { cache: queryCache(cache) });
  * await db.select().from(users).$withCache();
  * ```
  * @throws {CacheError} ERR_INVALID_OPTION
@@ -62,19 +69,37 @@ export function queryCache(
     );
   const queries = new CachedQueries(cache, { prefix, ttl });
   const reportUntracked = failureReporter("Drizzle caches no queries");
+  const manual = new ManualQueries(queries);
+  // Drizzle asks for the strategy before each statement, and reaches `get` only from an untracked session.
+  let isUsedByDrizzle = false;
   const adapter: QueryCache = {
-    strategy: () => strategy,
-    get: async () => reportUntracked("pass the database to trackWrites of ringhold/drizzle"),
-    async put() {},
+    strategy() {
+      isUsedByDrizzle = true;
+      return strategy;
+    },
+    get: async (key) =>
+      isUsedByDrizzle
+        ? reportUntracked("pass the database to trackWrites of ringhold/drizzle")
+        : manual.get(key),
+    put: (key, result, tables, isTag, expiry = {}) =>
+      manual.put(key, { result, tags: isTag ? [...tables, key] : tables, expiry }),
     onMutate: ({ tags = [], tables = [] }) => queries.invalidate([tags, tables].flat().flatMap(namesOf)),
   };
+  // Each driver assigns `onMutate` to this property while it creates a database.
+  const onAssigned = (): void => hookSessions(onAssigned, maybeAdopt);
+  Object.defineProperty(adapter, "invalidate", { get: () => adapter.onMutate, set: onAssigned });
   QUERIES.set(adapter, queries);
   return adapter;
 }
 
+function maybeAdopt(session: Session): boolean {
+  const queries = QUERIES.get(session.cache);
+  return queries !== undefined && maybeTrack(session, queries);
+}
+
 /**
- * Makes a database use its {@link queryCache}, and returns it. A write then invalidates its tables when it
- * has been committed. Rows are stored only if no write overlapped their query, and never in a transaction.
+ * Makes a database use its {@link queryCache}, and returns it. You need this only if Drizzle is bundled, as
+ * by Next.js: the cache cannot find the database then.
  *
  * @example
  * ```ts
@@ -89,7 +114,7 @@ export function trackWrites<Db extends { readonly $cache: object }>(db: Db): Db 
       "ERR_INVALID_ARGUMENT",
       "Cannot track a database without a query cache: pass { cache: queryCache(cache) } to drizzle(), with an asynchronous driver",
     );
-  trackStatements(db as unknown as Database, queries);
+  maybeTrack((db as unknown as Database).session, queries);
   return db;
 }
 

@@ -3,6 +3,7 @@
 // of the cache fails a statement: a write would be reported as failed although the database has applied it.
 
 import { createHash, randomUUID } from "node:crypto";
+import { loaded } from "../../client/features/loading/options.ts";
 import type { Cache, CacheError, Ttl } from "../../index.ts";
 import { addressOf } from "./drizzle-address.ts";
 import type { QueryExpiry } from "./drizzle-expiry.ts";
@@ -12,6 +13,13 @@ import { tagOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
 
 const PREFIX_DEFAULT = "drizzle:";
+
+/** What a query returned, and how to store it. */
+export interface Rows {
+  readonly result: unknown;
+  readonly tags: readonly string[];
+  readonly expiry: QueryExpiry;
+}
 
 export interface Select {
   /** From {@link CachedQueries.nameOf}. */
@@ -67,6 +75,35 @@ export class CachedQueries {
     return own ?? query.run();
   }
 
+  /** Returns the result that {@link findOrStore} has stored under the name. Never rejects. */
+  find(name: string): Promise<unknown> {
+    return this.#entries
+      .get(this.#keyOfName(name))
+      .then((bytes) => bytes && decodeResult(bytes))
+      .catch(this.#reportMiss);
+  }
+
+  /** Like {@link select}, for a query whose tags are known only once it has run. Never rejects. */
+  async findOrStore(name: string, run: () => Promise<Rows | undefined>): Promise<unknown> {
+    const key = this.#keyOfName(name);
+    let isEnded = false;
+    const load = async (): Promise<Uint8Array | undefined> => {
+      const rows = isEnded ? undefined : await run();
+      if (rows === undefined) return undefined;
+      const ttlMs = ttlOf(rows.expiry);
+      const ttl = ttlMs === undefined || ttlMs <= 0 ? ttlMs : boundedTtl(ttlMs);
+      return loaded(encodeResult(rows.result), { tags: [...new Set(rows.tags)].map(tagOf), ttl });
+    };
+    try {
+      const bytes = await this.#entries.getOrSet(key, load, { onError: this.#reportMiss });
+      return bytes && decodeResult(bytes);
+    } catch (error) {
+      return this.#reportMiss(error);
+    } finally {
+      isEnded = true;
+    }
+  }
+
   async invalidate(tags: readonly string[]): Promise<void> {
     if (tags.length === 0) return;
     await this.#cache
@@ -76,6 +113,10 @@ export class CachedQueries {
         error.code === "ERR_FORBIDDEN" ? this.#entries.clear() : Promise.reject(error),
       )
       .catch(this.#reportStale);
+  }
+
+  #keyOfName(name: string): string {
+    return keyOf({ database: this.nameOf(this), sql: name, params: [], tags: [] });
   }
 
   async #load(key: string, query: Select, ttlMs: number | undefined): Promise<Uint8Array | undefined> {
@@ -104,7 +145,12 @@ export class CachedQueries {
   }
 }
 
-function keyOf({ database, sql, params, tags }: Select): string {
+function keyOf({
+  database,
+  sql,
+  params,
+  tags,
+}: Pick<Select, "database" | "sql" | "params" | "tags">): string {
   const text = JSON.stringify([database, sql, params, tags], (_, value: unknown) =>
     typeof value === "bigint" ? { bigint: String(value) } : value,
   );

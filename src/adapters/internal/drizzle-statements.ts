@@ -24,13 +24,15 @@ interface Call {
 /** The parts of Drizzle's classes that are used here. A transaction is a `Database` too. */
 export interface Database {
   readonly session: Session;
-  readonly $client?: object;
   transaction(run: Body, config?: unknown): Promise<unknown>;
-  batch?(statements: readonly { _prepare(): Statement }[]): Promise<unknown>;
 }
 
-interface Session {
+export interface Session extends Pick<Database, "transaction"> {
+  readonly cache: object;
+  /** The driver's pool or connection. */
+  readonly client?: object;
   prepareQuery(...args: readonly unknown[]): Statement;
+  batch?(statements: readonly { _prepare(): Statement }[], ...rest: readonly unknown[]): Promise<unknown>;
 }
 
 interface Statement {
@@ -47,10 +49,11 @@ interface Statement {
   queryWithCache(sql: string, params: readonly unknown[], run: Run): Promise<unknown>;
 }
 
-/** Does nothing if the database is already tracked. */
-export function trackStatements(db: Database, queries: CachedQueries): void {
-  if (CONNECTIONS.has(db.session)) return;
-  new Connection(queries, queries.nameOf(db.$client ?? db.session)).track(db);
+/** Returns false, and does nothing, if the session is already tracked. */
+export function maybeTrack(session: Session, queries: CachedQueries): boolean {
+  if (CONNECTIONS.has(session)) return false;
+  new Connection(queries, queries.nameOf(session.client ?? session)).track(session);
+  return true;
 }
 
 /** A pool or a single connection, or the connection that a pool has given to a transaction. */
@@ -69,21 +72,16 @@ class Connection {
     this.#database = database;
   }
 
-  track(db: Database): void {
-    const { session, transaction, batch } = db;
-    if (!CONNECTIONS.has(session)) this.#trackSession(session);
-    db.transaction = (run, config) => this.#transaction((body) => transaction.call(db, body, config), run);
-    if (batch === undefined) return;
-    db.batch = (statements) =>
-      this.#write(
-        statements.flatMap((one) => writtenBy(one._prepare())),
-        () => batch.call(db, statements),
-      );
-  }
-
-  #trackSession(session: Session): void {
+  track(session: Session): void {
     CONNECTIONS.set(session, this);
-    const { prepareQuery } = session;
+    const { prepareQuery, batch } = session;
+    this.#trackTransactions(session);
+    if (batch !== undefined)
+      session.batch = (statements, ...rest) =>
+        this.#write(
+          statements.flatMap((one) => writtenBy(one._prepare())),
+          () => batch.call(session, statements, ...rest),
+        );
     session.prepareQuery = (...args) => {
       const statement = prepareQuery.call(session, ...args);
       const { queryWithCache } = statement;
@@ -93,6 +91,12 @@ class Connection {
         queryWithCache.call(statement, sql, params, () => this.#execute(statement, { sql, params, run }));
       return statement;
     };
+  }
+
+  #trackTransactions(parent: Session | Database): void {
+    const { transaction } = parent;
+    parent.transaction = (run, config) =>
+      this.#transaction((body) => transaction.call(parent, body, config), run);
   }
 
   async #transaction(begin: (body: Body) => Promise<unknown>, run: Body): Promise<unknown> {
@@ -105,7 +109,8 @@ class Connection {
         owners.push(owner);
         owner.#transactionsOpen++;
         owner.#transactionsBegun++;
-        owner.track(tx);
+        if (!CONNECTIONS.has(tx.session)) owner.track(tx.session);
+        owner.#trackTransactions(tx);
         return run(tx);
       });
     } finally {

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { connect, startNode } from "ringhold";
-import { queryCache, trackWrites } from "ringhold/drizzle";
+import { queryCache } from "ringhold/drizzle";
 import { RingholdStore } from "ringhold/express-session";
 import { RateLimitStore } from "ringhold/rate-limit";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
@@ -89,7 +89,7 @@ const USERS = sqliteTable("users", { id: integer() });
 function countedSelect(cache, options) {
   let count = 0;
   const query = async (sql) => ({ rows: sql.startsWith("select") ? [[++count]] : [] });
-  const db = trackWrites(drizzle(query, { cache: queryCache(cache, options) }));
+  const db = drizzle(query, { cache: queryCache(cache, options) });
   return { db, select: async () => (await db.select().from(USERS).$withCache())[0].id };
 }
 

@@ -3,8 +3,10 @@
 
 import { deepStrictEqual } from "node:assert";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { getTableColumns, inArray, sql } from "drizzle-orm";
 import { drizzle as libsql } from "drizzle-orm/libsql";
 import { int, mysqlSchema } from "drizzle-orm/mysql-core";
@@ -16,6 +18,7 @@ import { integer as sqliteInteger, sqliteTableCreator } from "drizzle-orm/sqlite
 import { drizzle as sqliteProxy } from "drizzle-orm/sqlite-proxy";
 import { connect } from "ringhold";
 import { queryCache, trackWrites } from "ringhold/drizzle";
+import { build } from "rolldown";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { hasMariaDb, hasPostgres, startMariaDb, startPostgres } from "./databases.mjs";
 import { MYSQL_COLUMNS, POSTGRES_COLUMNS, SQLITE_COLUMNS } from "./drizzle-columns.mjs";
@@ -66,7 +69,7 @@ for (const [name, { drizzle, connection, setUp, table, columns, id, elsewhere }]
     const grants = table("grants", { id: id() });
     const count = async (options) => (await db.select().from(items).$withCache(options)).length;
     beforeAll(async () => {
-      db = trackWrites(drizzle({ connection, cache: queryCache(cache) }));
+      db = drizzle({ connection, cache: queryCache(cache) });
       if (setUp) await run(sql.raw(setUp));
       for (const one of [items, grants]) await run(sql`create table ${one} (id integer)`);
       return () => db.$client.end?.();
@@ -161,9 +164,7 @@ for (const [name, { drizzle, connection, setUp, table, columns, id, elsewhere }]
       ],
       ["is not shared with another database", elsewhere, name === "mysql2" ? 1 : "no such table"],
     ])("%s", async (_, settings, expected) => {
-      const other = trackWrites(
-        drizzle({ connection: { ...connection, ...settings }, cache: queryCache(cache) }),
-      );
+      const other = drizzle({ connection: { ...connection, ...settings }, cache: queryCache(cache) });
       onTestFinished(() => other.$client.end?.());
       for (const _ of [1, 2]) await count();
       await run(sql`insert into ${items} values (1)`);
@@ -208,9 +209,9 @@ const USERS = sqliteTableCreator((name) => name)("users", { id: sqliteInteger() 
 
 /** A database on one connection, whose statements `answer` runs. `idOf` makes a cached query. */
 function scripted(answer, options) {
-  const db = trackWrites(
-    sqliteProxy(async (text) => ({ rows: [[await answer(text)]] }), { cache: queryCache(cache, options) }),
-  );
+  const db = sqliteProxy(async (text) => ({ rows: [[await answer(text)]] }), {
+    cache: queryCache(cache, options),
+  });
   return { db, idOf: async () => (await db.select().from(USERS).$withCache())[0].id };
 }
 
@@ -275,16 +276,59 @@ test('queryCache stores a plain select under its prefix and ttl when the strateg
   expect((await onlyEntry("all:")).expiresAt).toBeGreaterThan(Date.now() + 3_600_000);
 });
 
-test("A database that is not tracked warns, and caches nothing", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
+test("A query is cached when Drizzle is loaded with require", async () => {
   const answer = vi.fn(async () => ({ rows: [] }));
-  const db = sqliteProxy(answer, { cache: queryCache(cache) });
+  const { drizzle } = createRequire(import.meta.url)("drizzle-orm/sqlite-proxy");
+  const db = drizzle(answer, { cache: queryCache(cache) });
 
   for (const _ of [1, 2]) await db.select().from(USERS).$withCache();
 
+  expect(answer).toHaveBeenCalledOnce();
+});
+
+test("A bundled Drizzle warns and caches nothing until trackWrites has its database", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const input = fileURLToPath(import.meta.resolve("drizzle-orm/sqlite-proxy"));
+  const file = join(folder, "bundle.mjs");
+  await build({ input, output: { file } });
+  const answer = vi.fn(async () => ({ rows: [] }));
+  const db = createRequire(import.meta.url)(file).drizzle(answer, { cache: queryCache(cache) });
+
+  for (const _ of [1, 2]) await db.select().from(USERS).$withCache();
   expect(answer).toHaveBeenCalledTimes(2);
   expect(warn.mock.calls).toMatchObject([[expect.stringContaining("trackWrites"), {}]]);
+
+  trackWrites(db);
+  for (const _ of [1, 2]) await db.select().from(USERS).$withCache();
+  expect(answer).toHaveBeenCalledTimes(3);
+});
+
+describe("A program that calls the query cache itself", () => {
+  test("gets the rows of its put until their table changes", async () => {
+    const queries = queryCache(cache);
+    await queries.get("q");
+    await queries.put("q", [1], ["goods"], false);
+    expect([await queries.get("q"), await queryCache(cache).get("q")]).toEqual([[1], undefined]);
+
+    await queries.onMutate({ tables: ["goods"] });
+
+    expect(await queries.get("q")).toBeUndefined();
+  });
+
+  test.each([
+    ["first", ["old", "new"]],
+    ["last", ["new", "old"]],
+  ])("gets no rows from before a write when they are put %s", async (_, puts) => {
+    const queries = queryCache(cache);
+    await queries.get("q");
+    await queries.onMutate({ tables: ["goods"] });
+    await queries.get("q");
+
+    for (const row of puts) await queries.put("q", [row], ["goods"], false);
+
+    expect(await queries.get("q")).toBeUndefined();
+  });
 });
 
 test("trackWrites throws when the database has no queryCache", () => {

@@ -15,7 +15,6 @@ import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { connect } from "ringhold";
 import { secondaryStorage } from "ringhold/better-auth";
-import { trackWrites } from "ringhold/drizzle";
 import { RingholdThrottlerStorage } from "ringhold/nestjs";
 import initSqlJs from "sql.js";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
@@ -319,7 +318,7 @@ test("Better Auth refuses requests, and accepts no DPoP proof, while the cache i
 test("Drizzle repeats a query only after a write to its table, or an invalidation of its tag", async () => {
   const sqlite = new (await initSqlJs()).Database().run("create table users (id integer)");
   const query = async (text, values) => ({ rows: sqlite.exec(text, values)[0]?.values ?? [] });
-  const db = trackWrites(drizzle(query, { cache: (await load("query-cache.js")).queryCache }));
+  const db = drizzle(query, { cache: (await load("query-cache.js")).queryCache });
   const users = sqliteTable("users", { id: integer() });
   const count = async (options) => (await db.select().from(users).$withCache(options)).length;
   const counts = async () => [await count(), await count({ tag: "all" })];
