@@ -16,6 +16,7 @@ import { type CreationSite, creationSite } from "./internal/creation-site.ts";
 import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
 import { rethrowingReporter } from "./internal/failure-reporter.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
+import { KeyForms } from "./internal/keyv-key-forms.ts";
 import { isView } from "./internal/long-key-hashing.ts";
 import { libraryTtl, MILLISECONDS } from "./internal/ttl.ts";
 
@@ -47,6 +48,7 @@ export class KeyvRinghold extends EventEmitter {
   readonly #cache: Cache;
   readonly #store: LibraryStore;
   readonly #isView: boolean;
+  readonly #forms = new KeyForms();
   /** Until the first call has checked that no other store has the same keys. */
   #site: CreationSite | undefined = creationSite(KeyvRinghold);
   #namespace: string | undefined;
@@ -95,7 +97,7 @@ export class KeyvRinghold extends EventEmitter {
   }
 
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    await this.#store.set({ key: this.#fullKey(key), value, ttl: libraryTtl(ttl, MILLISECONDS) });
+    await this.#store.set({ key: this.#fullKey(key, true), value, ttl: libraryTtl(ttl, MILLISECONDS) });
     return true;
   }
 
@@ -164,11 +166,9 @@ export class KeyvRinghold extends EventEmitter {
     }
   }
 
-  #fullKey(key: string): string {
+  #fullKey(key: string, isSet = false): string {
     const prefix = this.#prefix();
-    // Keyv 5 has already prefixed the key with the namespace, unless its `useKeyPrefix` is off. Some of its
-    // versions omit the prefix only in `setMany`, so both forms must name the same entry.
-    return !this.#isKeyv6 && key.startsWith(prefix) ? key : prefix + key;
+    return this.#isKeyv6 ? prefix + key : this.#forms.fullKey(key, { prefix, isSet });
   }
 }
 
