@@ -6,7 +6,7 @@
 import { CacheError } from "../base/errors.ts";
 import type { Cache } from "../index.ts";
 import { creationSite } from "./internal/creation-site.ts";
-import { type LimiterSite, limiterNumber } from "./internal/default-prefixes.ts";
+import { countingNumber, type LimiterSite, limiterNumber } from "./internal/default-prefixes.ts";
 import { failureReporter, rethrowingReporter } from "./internal/failure-reporter.ts";
 import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
 import type { Window } from "./internal/flood-guard.ts";
@@ -58,6 +58,8 @@ export class RateLimitStore {
   readonly #report = failureReporter("A rate limiter cannot take a request back");
   #prefix: string;
   #counters: Counters;
+  /** Set until a limiter without a prefix counts for the first time. */
+  #unnamed: OwnPrefix | undefined;
   /** The limiter that has called `init`. */
   #owner: string | undefined;
   #refusal: CacheError | undefined;
@@ -81,10 +83,8 @@ export class RateLimitStore {
   init({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }: ExpressLimitOptions): void {
     const given = this.#givenPrefix;
     // With a prefix, the window identifies a limiter.
-    const site =
-      given === undefined
-        ? creationSite(this.init)
-        : { place: `${windowMs}`, id: `${windowMs}`, batch: this };
+    const created = creationSite(this.init);
+    const site = given === undefined ? created : { ...created, place: `${windowMs}`, id: `${windowMs}` };
     this.#owner ??= site.id;
     if (this.#owner !== site.id) {
       const message = "Cannot use one RateLimitStore for two rate limiters: create one for each";
@@ -95,12 +95,13 @@ export class RateLimitStore {
     // express-slow-down passes a limit of 0, and computes its delay from the exact count.
     this.#limit = typeof limit === "number" && limit > 0 && !mayFall ? limit : NO_LIMIT;
     this.#windowMs = windowMs;
-    if (given === undefined)
-      this.#prefix = `${ownPrefix(this.#cache, EXPRESS_PREFIX, { site, windowMs, limit })}:`;
-    else
-      this.#prefix =
-        limiterNumber(this.#cache, { ...site, prefix: given }) === 0 ? given : `${given}${windowMs}ms:`;
-    this.#counters = new Counters(this.#cache.view(this.#prefix));
+    if (given === undefined) {
+      this.#unnamed = ownPrefix(this.#cache, EXPRESS_PREFIX, { site, windowMs, limit });
+      this.#use(`${this.#unnamed.initial}:`);
+    } else {
+      const isFirst = limiterNumber(this.#cache, { ...site, prefix: given }) === 0;
+      this.#use(isFirst ? given : `${given}${windowMs}ms:`);
+    }
   }
 
   async get(key: string): Promise<RateLimitInfo | undefined> {
@@ -111,6 +112,8 @@ export class RateLimitStore {
   async increment(key: string): Promise<RateLimitInfo> {
     // express-rate-limit 8 only logs an error of `init`.
     if (this.#refusal !== undefined) throw this.#refusal;
+    if (this.#unnamed !== undefined) this.#use(`${this.#unnamed.counting()}:`);
+    this.#unnamed = undefined;
     return infoOf(await this.#counters.hit(key, { limit: this.#limit, windowMs: this.#windowMs }));
   }
 
@@ -127,6 +130,11 @@ export class RateLimitStore {
     await new LibraryStore(this.#cache, this.prefix).clear();
     this.#counters.forgetFloods();
   }
+
+  #use(prefix: string): void {
+    this.#prefix = prefix;
+    this.#counters = new Counters(this.#cache.view(prefix));
+  }
 }
 
 interface UnnamedLimiter {
@@ -135,11 +143,22 @@ interface UnnamedLimiter {
   readonly limit: unknown;
 }
 
-/** Returns the prefix of a limiter that was given none. It has no trailing colon. */
-function ownPrefix(cache: Cache, start: string, { site, windowMs, limit }: UnnamedLimiter): string {
+/** The prefix of a limiter that was given none. It has no trailing colon. */
+interface OwnPrefix {
+  readonly initial: string;
+  /** Returns the final prefix. Call it when the limiter counts. */
+  counting(): string;
+}
+
+function ownPrefix(cache: Cache, start: string, { site, windowMs, limit }: UnnamedLimiter): OwnPrefix {
   const settings = [windowMs, limit].map((one) => (typeof one === "function" ? "dynamic" : one));
   const prefix = `${start}${settings.join(":")}:`;
-  return prefix + limiterNumber(cache, { ...site, prefix });
+  const limiter = { ...site, prefix };
+  let final: string | undefined;
+  return {
+    initial: prefix + limiterNumber(cache, limiter),
+    counting: () => (final ??= prefix + countingNumber(cache, limiter)),
+  };
 }
 
 function infoOf({ count, endsAt }: Window): RateLimitInfo {
@@ -193,7 +212,8 @@ export function fastifyStore(
         windowMs: options.timeWindow,
         limit: options.max,
       };
-      super(cache, options, prefix ?? options.nameSpace ?? `${ownPrefix(cache, FASTIFY_PREFIX, limiter)}:`);
+      const start = prefix ?? options.nameSpace ?? `${ownPrefix(cache, FASTIFY_PREFIX, limiter).initial}:`;
+      super(cache, options, () => start);
     }
   };
 }
@@ -202,9 +222,9 @@ class FastifyStore {
   readonly #cache: Cache;
   readonly #counters: Counters;
   readonly #options: FastifyLimitOptions;
-  readonly #prefix: string;
+  readonly #prefix: () => string;
 
-  constructor(cache: Cache, options: FastifyLimitOptions, prefix: string) {
+  constructor(cache: Cache, options: FastifyLimitOptions, prefix: () => string) {
     this.#cache = cache;
     this.#counters = new Counters(cache);
     this.#options = options;
@@ -213,17 +233,17 @@ class FastifyStore {
 
   /** Counts one call. @fastify/rate-limit 10 passes the last two arguments, though its types omit them. */
   incr(key: string, done: CountCallback, timeWindow = 60_000, max = 1000): void {
-    this.#count(this.#prefix + key, timeWindow, max).then((result) => done(null, result), done);
+    this.#count(this.#prefix() + key, timeWindow, max).then((result) => done(null, result), done);
   }
 
   /** Reports the current count without incrementing it. */
   read(key: string, done: CountCallback): void {
-    report(this.#counters.read(this.#prefix + key), done);
+    report(this.#counters.read(this.#prefix() + key), done);
   }
 
   /** Subtracts one call from the client's count. Used by @fastify/rate-limit's `refund: true` option. */
   decr(key: string, done: CountCallback, timeWindow: number): void {
-    report(this.#counters.refund(this.#prefix + key, timeWindow), done);
+    report(this.#counters.refund(this.#prefix() + key, timeWindow), done);
   }
 
   /** Returns one route's store. `route` is an `object`, as @fastify/rate-limit declares the wrong type. */
@@ -231,10 +251,11 @@ class FastifyStore {
     const options: FastifyLimitOptions = route;
     const { method, url } = options.routeInfo ?? {};
     if (url !== undefined)
-      return new FastifyStore(this.#cache, options, `${this.#prefix}${String(method)}${url}-`);
+      return new FastifyStore(this.#cache, options, () => `${this.#prefix()}${String(method)}${url}-`);
     // The limiters of `fastify.rateLimit(options)` and `createRateLimit(options)` have no route.
     const limiter = { site: creationSite(this.child), windowMs: options.timeWindow, limit: options.max };
-    return new FastifyStore(this.#cache, options, `${ownPrefix(this.#cache, this.#prefix, limiter)}:`);
+    const { counting } = ownPrefix(this.#cache, this.#prefix(), limiter);
+    return new FastifyStore(this.#cache, options, () => `${counting()}:`);
   }
 
   async #count(key: string, timeWindow: number, max: number): Promise<{ current: number; ttl: number }> {
@@ -278,7 +299,7 @@ export interface FlexibleLibrary<Options, Limiter> {
 /** The base class of rate-limiter-flexible's stores. */
 type StoreBase = new (
   options: object,
-) => { readonly points: number; readonly duration: number; keyPrefix: string };
+) => { readonly points: number; readonly duration: number; keyPrefix: string; getKey(key: unknown): string };
 
 /**
  * Returns a rate-limiter-flexible limiter class that counts in Ringhold. The class takes the same options as
@@ -300,17 +321,24 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
   const Store = Object.getPrototypeOf(library.RateLimiterRedis) as StoreBase;
   class RateLimiterRinghold extends Store {
     readonly #counters: Counters;
+    readonly #unnamed: OwnPrefix | undefined;
 
     constructor(options: Options) {
       super(options);
       const cache = options.storeClient as Cache;
       this.#counters = new Counters(cache);
       if ("keyPrefix" in options && options.keyPrefix !== undefined) return;
-      this.keyPrefix = ownPrefix(cache, FLEXIBLE_PREFIX, {
+      this.#unnamed = ownPrefix(cache, FLEXIBLE_PREFIX, {
         site: creationSite(RateLimiterRinghold),
         windowMs: this.duration * 1000,
         limit: this.points,
       });
+      this.keyPrefix = this.#unnamed.initial;
+    }
+
+    override getKey(key: unknown): string {
+      if (this.keyPrefix === this.#unnamed?.initial) this.keyPrefix = this.#unnamed.counting();
+      return super.getKey(key);
     }
 
     _getRateLimiterRes(_key: string, changed: number | string, window: Window): object {

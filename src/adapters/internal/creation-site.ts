@@ -6,8 +6,15 @@ const FRAMES_MAX = 3;
 /** Next.js copies a module into the bundle of each route, so one place in the source becomes many. */
 const COPIED_MODULE = /[/\\]\.next[/\\]|webpack-internal:/;
 
-/** How often each place has created an adapter since the program last yielded. */
-const RECENT: { batch?: Map<string, number> | undefined } = {};
+const RECENT: { batch?: Batch | undefined } = {};
+
+/** The adapters that were created without the program yielding in between. */
+export interface Batch {
+  /** How often each place has created one. */
+  readonly turns: Map<string, number>;
+  /** Whether the program has only run promise callbacks since, and waited for no input or timer. */
+  isCurrent: boolean;
+}
 
 export interface CreationSite {
   /** Equal for the same adapter of an unchanged program. */
@@ -16,8 +23,7 @@ export interface CreationSite {
   readonly id: string;
   /** The file of the creating call, which an edit does not change; "" if it is unknown. */
   readonly file: string;
-  /** Equal for adapters that were created without the program yielding in between. */
-  readonly batch: object;
+  readonly batch: Batch;
 }
 
 /** Returns the place that called `callee`, which must be running. */
@@ -25,14 +31,23 @@ export function creationSite(callee: NewableFunction | CallableFunction): Creati
   const trace: { stack?: unknown } = {};
   Error.captureStackTrace(trace, callee);
   const frames = ownFrames(String(trace.stack));
-  if (RECENT.batch === undefined) void Promise.resolve().then(() => (RECENT.batch = undefined));
-  RECENT.batch ??= new Map();
+  RECENT.batch ??= beginBatch();
   const { batch } = RECENT;
   if (frames.some((frame) => COPIED_MODULE.test(frame))) return { place: "", id: "", file: "", batch };
   const place = frames.join();
-  const turn = batch.get(place) ?? 0;
-  batch.set(place, turn + 1);
+  const turn = batch.turns.get(place) ?? 0;
+  batch.turns.set(place, turn + 1);
   return { place, id: `${place}#${turn}`, file: frames[0]?.replace(/(:\d+)+$/, "") ?? "", batch };
+}
+
+function beginBatch(): Batch {
+  const batch: Batch = { turns: new Map(), isCurrent: true };
+  void Promise.resolve().then(() => {
+    RECENT.batch = undefined;
+    // Requested from a promise callback, this runs after the last of them.
+    process.nextTick(() => (batch.isCurrent = false));
+  });
+  return batch;
 }
 
 /** Returns `FILE:LINE:COLUMN` of the application's innermost frames, up to the loader or an event. */

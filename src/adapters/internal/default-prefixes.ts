@@ -19,6 +19,8 @@ export type LimiterSite = Omit<CreationSite, "file">;
 
 interface Limiter extends LimiterSite {
   readonly prefix: string;
+  /** Whether it has counted while its batch was current. */
+  hasCountedAtOnce?: boolean;
 }
 
 /**
@@ -35,6 +37,23 @@ export function limiterNumber(cache: Cache, limiter: Limiter): number {
   if (number >= 0) return number;
   if (all.length < LIMITERS_MAX) LIMITERS.set(cache, [...all, limiter]);
   return rivals.length;
+}
+
+/**
+ * Returns the number of a limiter that is about to count for the first time. It differs from
+ * {@link limiterNumber} if that took the first concurrent requests for a loop: their limiters give themselves
+ * away by all counting as soon as they are created.
+ */
+export function countingNumber(cache: Cache, limiter: Limiter): number {
+  const rivals = LIMITERS.get(cache)?.filter(({ prefix }) => prefix === limiter.prefix) ?? [];
+  const number = limiterNumber(cache, limiter);
+  if (!limiter.batch.isCurrent) return number;
+  const first = rivals.findIndex(
+    ({ place, hasCountedAtOnce }) => hasCountedAtOnce && place === limiter.place,
+  );
+  if (first >= 0) return first;
+  if (rivals[number] !== undefined) rivals[number].hasCountedAtOnce = true;
+  return number;
 }
 
 /**

@@ -120,6 +120,26 @@ test.each(["express-rate-limit", "rate-limiter-flexible"])(
   },
 );
 
+test.each(["express-rate-limit", "rate-limiter-flexible"])(
+  "Limiters of %s count together when the very first requests each create theirs",
+  async (name) => {
+    const passes = await Promise.all(Array.from({ length: 10 }, () => LIMITERS[name](cache, 2)()));
+
+    expect(passes.filter(Boolean)).toHaveLength(2);
+  },
+);
+
+test("Fastify's limiters without a route count together when concurrent requests each create theirs", async () => {
+  const app = Fastify();
+  await app.register(fastifyRateLimit, { global: false, store: fastifyStore(cache) });
+  const request = () =>
+    app.createRateLimit({ max: 2, timeWindow: WINDOW_MS })({ ip: "ada", routeOptions: {} });
+
+  const results = await Promise.all(Array.from({ length: 10 }, request));
+
+  expect(results.filter(({ isExceeded }) => !isExceeded)).toHaveLength(2);
+});
+
 test("Fastify's limiters without a route count apart", async () => {
   const app = Fastify();
   await app.register(fastifyRateLimit, { global: false, store: fastifyStore(cache, { prefix: "own:" }) });
@@ -197,6 +217,20 @@ test("KeyvRinghold refuses a second Keyv with another namespace, and lets the fi
 
   await keyv.set("7", 1);
   expect(await cache.has("cards:7")).toBe(true);
+});
+
+test.runIf("useKeyPrefix" in new Keyv()).each([
+  ["7", "users:7"],
+  ["users:7", "7"],
+])("KeyvRinghold keeps the key %s and refuses %s when useKeyPrefix is off", async (first, second) => {
+  const options = { namespace: "users", useKeyPrefix: false, throwOnErrors: true };
+  const keyv = new Keyv({ store: new KeyvRinghold(cache), ...options });
+  await keyv.set(first, "one");
+
+  for (const call of [() => keyv.set(second, "another"), () => keyv.get(second)])
+    await expect(call()).rejects.toMatchObject({ code: "ERR_INVALID_ARGUMENT" });
+
+  expect(await keyv.get(first)).toBe("one");
 });
 
 test.each([
