@@ -1,7 +1,7 @@
 // Query cache for Drizzle. Drizzle's own protocol cannot keep a cache right: it invalidates while a write is
 // still running, stores whatever a query returned, and hides transactions. So the cache finds the database's
-// sessions (`internal/drizzle-sessions.ts`) and takes over their statements (`internal/drizzle-statements.ts`).
-// In a bundle it needs `trackWrites` for that, and otherwise caches nothing.
+// sessions and takes over their statements (`internal/drizzle-sessions.ts`, `drizzle-statements.ts`). In a
+// bundle it needs `trackWrites` for that, and otherwise caches nothing.
 
 import { CacheError } from "../base/errors.ts";
 import type { Cache, Ttl } from "../index.ts";
@@ -36,8 +36,8 @@ export interface QueryExpiry {
 }
 
 /**
- * The interface that Drizzle requires of its `cache`. If you call it yourself, follow each miss of `get` with a
- * `put`, and each commit with `onMutate`.
+ * The interface that Drizzle requires of its `cache`. If you call it yourself, follow each miss of `get`
+ * with a `put`, and each commit with `onMutate`.
  */
 export interface QueryCache {
   strategy(): "explicit" | "all";

@@ -4,6 +4,7 @@
 // A `put` does not say which miss it follows. So the misses of a key that overlap form one load, which begins
 // with the first of them and stores the rows of the last `put`.
 
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { CachedQueries, Rows } from "./drizzle-queries.ts";
 
 /** A query that has no `put` after this long counts as failed. */

@@ -3,8 +3,7 @@
 // of the cache fails a statement: a write would be reported as failed although the database has applied it.
 
 import { createHash, randomUUID } from "node:crypto";
-import { loaded } from "../../client/features/loading/options.ts";
-import type { Cache, CacheError, Ttl } from "../../index.ts";
+import { type Cache, type CacheError, loaded, type Ttl } from "../../index.ts";
 import { addressOf } from "./drizzle-address.ts";
 import type { QueryExpiry } from "./drizzle-expiry.ts";
 import { decodeResult, encodeResult } from "./drizzle-results.ts";

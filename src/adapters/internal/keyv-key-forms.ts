@@ -1,5 +1,5 @@
 // Keyv 5 passes its store `users:7` for the key `7`. With `useKeyPrefix: false` it passes the *bare* key, for
-// which the store adds the namespace. The keys `7` and `users:7` then name one entry, so the later is refused.
+// which the store adds the namespace. Then `7` and `users:7` name one entry, so the later is refused.
 //
 // Rejected alternative: other entries for bare keys. Some versions of Keyv omit the namespace in `setMany`
 // only, with default options, and the store cannot read `useKeyPrefix`. So only a bare `set` proves it off.
