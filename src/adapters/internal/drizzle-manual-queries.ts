@@ -4,11 +4,7 @@
 // A `put` does not say which miss it follows. So the misses of a key that overlap form one load, which begins
 // with the first of them and stores the rows of the last `put`.
 
-import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { CachedQueries, Rows } from "./drizzle-queries.ts";
-
-/** A query that has no `put` after this long counts as failed. */
-const QUERY_MS_MAX = 30_000;
 
 interface Load {
   /** The calls of `get` that have missed and had no `put`. */
@@ -46,14 +42,13 @@ export class ManualQueries {
   #begin(key: string): Load {
     let onBegun: (rows: unknown) => void = () => {};
     const load: Load = { missesOpen: 0, begun: new Promise((resolve) => (onBegun = resolve)) };
-    const run = (): Promise<Rows | undefined> =>
+    const run = (signal: AbortSignal): Promise<Rows | undefined> =>
       new Promise((resolve) => {
-        const timer = setTimeout(() => load.end?.(), QUERY_MS_MAX).unref();
         load.end = (rows) => {
-          clearTimeout(timer);
-          this.#loads.delete(key);
+          if (this.#loads.get(key) === load) this.#loads.delete(key);
           resolve(rows);
         };
+        signal.addEventListener("abort", () => load.end?.());
         onBegun(undefined);
       });
     this.#loads.set(key, load);

@@ -12,6 +12,8 @@ import { tagOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
 
 const PREFIX_DEFAULT = "drizzle:";
+/** A query of `findOrStore` that has no rows after this long counts as failed. */
+const QUERY_MS_MAX = 30_000;
 
 /** What a query returned, and how to store it. */
 export interface Rows {
@@ -83,18 +85,19 @@ export class CachedQueries {
   }
 
   /** Like {@link select}, for a query whose tags are known only once it has run. Never rejects. */
-  async findOrStore(name: string, run: () => Promise<Rows | undefined>): Promise<unknown> {
+  async findOrStore(name: string, run: (signal: AbortSignal) => Promise<Rows | undefined>): Promise<unknown> {
     const key = this.#keyOfName(name);
     let isEnded = false;
-    const load = async (): Promise<Uint8Array | undefined> => {
-      const rows = isEnded ? undefined : await run();
+    const load = async ({ signal }: { signal: AbortSignal }): Promise<Uint8Array | undefined> => {
+      const rows = isEnded ? undefined : await run(signal);
       if (rows === undefined) return undefined;
       const ttlMs = ttlOf(rows.expiry);
       const ttl = ttlMs === undefined || ttlMs <= 0 ? ttlMs : boundedTtl(ttlMs);
       return loaded(encodeResult(rows.result), { tags: [...new Set(rows.tags)].map(tagOf), ttl });
     };
     try {
-      const bytes = await this.#entries.getOrSet(key, load, { onError: this.#reportMiss });
+      const options = { loadTimeout: QUERY_MS_MAX, onError: this.#reportMiss };
+      const bytes = await this.#entries.getOrSet(key, load, options);
       return bytes && decodeResult(bytes);
     } catch (error) {
       return this.#reportMiss(error);
