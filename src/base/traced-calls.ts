@@ -15,9 +15,24 @@ export const TRACED_COLLECTION_CALLS = {
   sortedSet: ["add", "delete", "score", "increment", "rank", "range", "rangeByScore", "size"],
 } as const;
 
+/** Methods whose result is `undefined` for a miss. */
+export const LOOKUPS: readonly string[] = ["get", "getEntry", "take"];
+/** Methods whose result does not show a hit, and whose second argument is a loader. */
+export const LOADING_CALLS: readonly string[] = ["getOrSet", "getOrSetMany"];
+
 export const ON_HIT: unique symbol = Symbol.for("ringhold.onHit");
 
-/** The result of `getOrSet` does not show a hit, so a tracer attaches a callback to the loader. */
+/** A loader to which a tracer has attached a callback. A list is a hit if all its keys are. */
 export interface TracedLoader {
   readonly [ON_HIT]?: () => void;
+}
+
+/** Returns a loader through which the call reports a hit. The given one may serve other calls too. */
+export function reportingHit(load: unknown, onHit: () => void): unknown {
+  if (typeof load !== "function") return load;
+  const tellAll = (): void => {
+    onHit();
+    (load as TracedLoader)[ON_HIT]?.();
+  };
+  return Object.assign((...given: unknown[]): unknown => load(...given), { [ON_HIT]: tellAll });
 }

@@ -3,6 +3,7 @@
 // call's error (`failed-calls.ts`).
 
 import { tracingChannel } from "node:diagnostics_channel";
+import { LOADING_CALLS, LOOKUPS, reportingHit } from "../../base/traced-calls.ts";
 import { described } from "./failed-calls.ts";
 
 /** Describes one call to subscribers of the tracing channel. Node.js adds `result` or `error` to it. */
@@ -11,6 +12,8 @@ export interface CallEvent {
   readonly operation: string;
   /** The full key, channel or lock name, for calls that have one. */
   readonly key: string | undefined;
+  /** For a lookup that has ended: whether the cache had a fresh value. */
+  hit?: boolean;
 }
 
 /** Publishes on `tracing:ringhold:call:start`, `end`, `asyncStart`, `asyncEnd` and `error`. */
@@ -50,11 +53,34 @@ export function traceCalls<Client extends object>(
     const plain = SELF_DESCRIBING.includes(operation) ? own : describing;
     const traced = function (this: Client, ...args: unknown[]): Promise<unknown> {
       if (!channel.hasSubscribers) return plain.apply(this, args);
-      return channel.tracePromise(plain, { operation, key: keyOf(this, args[0]) }, this, ...args);
+      const event: CallEvent = { operation, key: keyOf(this, args[0]) };
+      return channel.tracePromise(
+        () => callNotingHit(event, (given) => plain.apply(this, given), args),
+        event,
+      );
     };
     Object.defineProperties(traced, { name: { value: method }, length: { value: own.length } });
     (prototype as Record<string, unknown>)[method] = traced;
   }
+}
+
+function callNotingHit(
+  event: CallEvent,
+  call: (args: unknown[]) => Promise<unknown>,
+  args: unknown[],
+): Promise<unknown> {
+  if (LOOKUPS.includes(event.operation))
+    return call(args).then((result) => {
+      event.hit = result !== undefined;
+      return result;
+    });
+  if (!LOADING_CALLS.includes(event.operation)) return call(args);
+  const [keys, load, ...rest] = args;
+  event.hit = false;
+  const onHit = (): void => {
+    event.hit = true;
+  };
+  return call([keys, reportingHit(load, onHit), ...rest]);
 }
 
 /** Publishes a failure that no caller sees, as a call that starts and fails at once. */

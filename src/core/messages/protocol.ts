@@ -26,6 +26,7 @@ const ADDED: Additions = {
   revokeLeases: true,
   leasesRevoked: true,
   listeners: ({ of }) => of === "receivers",
+  claim: ({ isRead }) => isRead !== undefined,
   write: isRateLimit,
   forward: ({ request }) => request.kind === "write" && isRateLimit(request),
 };

@@ -529,7 +529,18 @@ export const MESSAGE_ARBITRARIES = {
     zone: fc.option(zone, { nil: undefined }),
     weight: fc.option(weight, { nil: undefined }),
   }),
-  claim: fc.record({ kind: kind("claim"), id, key, isEarly: fc.boolean(), waitMs: millis, notAfter: millis }),
+  claim: fc.record(
+    {
+      kind: kind("claim"),
+      id,
+      key,
+      isEarly: fc.boolean(),
+      waitMs: millis,
+      notAfter: millis,
+      isRead: fc.boolean(),
+    },
+    { requiredKeys: ["kind", "id", "key", "isEarly", "waitMs", "notAfter"] },
+  ),
   claimed: fc.record({
     kind: kind("claimed"),
     id,

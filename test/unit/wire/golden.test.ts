@@ -395,6 +395,20 @@ test("the numbers of kinds and error codes do not change", () => {
   );
 });
 
+test("a claim that counts as a read has its own number", () => {
+  const claim = {
+    kind: "claim",
+    id: 7,
+    key: "k",
+    isEarly: false,
+    waitMs: 0,
+    notAfter: 0,
+    isRead: true,
+  } as const;
+
+  expect(packMessage(claim)).toEqual([124, 7, "k", false, 0, 0, true]);
+});
+
 test("messages about part of a collection have their own numbers", () => {
   const part = Uint8Array.of(7);
   const operation = { opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 };

@@ -31,13 +31,13 @@ export function waitLimitOf({ loadTimeoutMs }: LoadPlan): number {
 export async function claimOnce(
   ports: LoaderPorts,
   plan: ClaimPlan,
-  { isEarly, waitMs }: Pick<ClaimRequest, "isEarly" | "waitMs">,
+  { isEarly, waitMs, isRead = false }: Pick<ClaimRequest, "isEarly" | "waitMs" | "isRead">,
 ): Promise<Claimed | CacheError> {
   try {
     // The node may hold the request for `waitMs` while another client loads the key, so extend the timeout.
     const { key, timeoutMs } = plan;
     return (await ports.call(
-      { kind: "claim", key, isEarly, waitMs },
+      { kind: "claim", key, isEarly, waitMs, isRead },
       { ...plan, timeoutMs: timeoutMs + waitMs },
     )) as Claimed;
   } catch (error) {
@@ -75,7 +75,11 @@ export async function claimUntilDecided(
     const claimed = await claimOnce(
       ports,
       { key: plan.key, tags: plan.tags, timeoutMs, isPatient: plan.isPatient === true, bulk: plan.bulk },
-      { isEarly: isTakeover, waitMs: isTakeover ? 1 : waitMs },
+      {
+        isEarly: isTakeover,
+        waitMs: isTakeover ? 1 : waitMs,
+        isRead: waitMs === 0 && plan.read !== undefined,
+      },
     );
     if (claimed instanceof CacheError || claimed.status !== "taken" || claimed.found) return claimed;
     if (isTakeover) break;

@@ -1225,6 +1225,21 @@ describe("ClientCore with one address to ask", () => {
   });
 
   test.each([
+    [1, undefined],
+    [2, true],
+  ])("ClientCore sends a node of protocol %i a claim whose isRead is %s", (protocol, isRead) => {
+    const harness = Harness.connected();
+    for (const { address } of harness.nodes) harness.feed({ kind: "link", address, isUp: true, protocol });
+
+    harness.call({ kind: "claim", key: "k", isEarly: false, waitMs: 0, isRead: true });
+    harness.advance(10);
+
+    expect(harness.requestsOf("k").map(({ request }) => request.kind === "claim" && request.isRead)).toEqual([
+      isRead,
+    ]);
+  });
+
+  test.each([
     ["after the call has ended", 2_000],
     ["after another node has given it", 700],
   ])("ClientCore gives back each right to load that comes %s", (_, lateMs) => {

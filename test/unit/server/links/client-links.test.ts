@@ -215,6 +215,26 @@ describe("ClientLinks", () => {
     expect(page()).toContain('ringhold_reads_total{result="miss"} 2\n');
   });
 
+  test("counts a claim as a read only if it stands in for one, and as a hit only if the value is fresh", () => {
+    const { clients, open, metrics } = setUp();
+    const claim = { kind: "claim", key: "k", isEarly: false, waitMs: 0, notAfter: 0 } as const;
+    open().receive(...[1, 2, 3].map((id) => ({ ...claim, id, isRead: true })), { ...claim, id: 4 });
+    const stored = {
+      key: "k",
+      found: true,
+      format: 1,
+      value: new Uint8Array(0),
+      version: 0,
+      expiresAt: 0,
+    } as const;
+
+    for (const [index, status] of (["fresh", "yours", "taken", "fresh"] as const).entries())
+      clients.reply(1, { kind: "claimed", id: index + 1, status, ...stored }, 0);
+
+    expect(metrics.totals).toMatchObject({ hits: 1, misses: 2 });
+    expect(metrics.hotKeys.recentReads).toBe(3);
+  });
+
   test("counts the requests in flight correctly whatever IDs clients use", () => {
     const { clients, open } = setUp();
     const link = open();
