@@ -1229,7 +1229,9 @@ describe("ClientCore with one address to ask", () => {
     [2, true],
   ])("ClientCore sends a node of protocol %i a claim whose isRead is %s", (protocol, isRead) => {
     const harness = Harness.connected();
-    for (const { address } of harness.nodes) harness.feed({ kind: "link", address, isUp: true, protocol });
+    harness.protocol = protocol;
+    for (const node of harness.nodes) harness.disconnect(node);
+    harness.advance(5_000);
 
     harness.call({ kind: "claim", key: "k", isEarly: false, waitMs: 0, isRead: true });
     harness.advance(10);

@@ -16,6 +16,7 @@ import type {
 } from "../../../../src/client/core/contract/state-machine-types.ts";
 import type { ClientTiming } from "../../../../src/client/core/contract/timeouts-and-limits.ts";
 import type { Liveness, RingState } from "../../../../src/core/messages/members.ts";
+import { PROTOCOL_MAX } from "../../../../src/core/messages/protocol.ts";
 import type {
   ClientReply,
   Failure,
@@ -79,6 +80,8 @@ interface Event {
 }
 
 export class Harness {
+  /** The protocol of the connections that open from now on. */
+  protocol = PROTOCOL_MAX;
   readonly core: ClientCore;
   readonly nodes: ScriptedNode[];
   readonly settled = new Map<number, Settled>();
@@ -278,7 +281,7 @@ export class Harness {
         this.feed({ kind: "link", address, isUp: false, reason: "connection refused" });
       } else if (node.mode === "up") {
         node.isConnected = true;
-        this.feed({ kind: "link", address, isUp: true });
+        this.feed({ kind: "link", address, isUp: true, protocol: this.protocol });
         this.#deliver(node, this.topology());
       }
     });
