@@ -23,8 +23,13 @@ import { READ_LEASE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 
-/** A lease stays revoked this long at least, or each lost packet of a bad link would delay writes. */
-const REVOKED_MS_MIN = 1_000;
+/** How long a lease stays revoked after the last late write. One stall should cost little more than itself. */
+const REVOKED_MS_MIN = 125;
+/** Each relapse multiplies that time, up to the maximum. Else each lost packet would delay writes. */
+const RELAPSE_FACTOR = 4;
+const REVOKED_MS_MAX = 2_000;
+/** A revocation is a relapse if the previous one ended less than this long ago. */
+const RELAPSE_MS = 5_000;
 /** How many unsettled rings are remembered. More changes than this outlast any lease. */
 const FORMER_RINGS_MAX = 4;
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -37,6 +42,9 @@ interface Holder {
   /** Acknowledged writes that it has not confirmed, and that have no hint yet. */
   bypassCount: number;
   revocation: Revocation | undefined;
+  /** The least duration of its latest revocation, and when that ended. */
+  revokedMs: number;
+  restoredMs: number;
 }
 
 interface Revocation {
@@ -108,9 +116,10 @@ export class GrantedLeases {
     const { revocation } = holder;
     if (revocation === undefined) return true;
     if (this.#isOwed(member, revocation) || holder.bypassCount > 0) return false;
-    if (nowMs - revocation.lateMs < REVOKED_MS_MIN || this.#parts.tripMs(member) > revocation.tripMsMax)
+    if (nowMs - revocation.lateMs < holder.revokedMs || this.#parts.tripMs(member) > revocation.tripMsMax)
       return false;
     holder.revocation = undefined;
+    holder.restoredMs = nowMs;
     return true;
   }
 
@@ -136,7 +145,13 @@ export class GrantedLeases {
    */
   revoke(member: MemberId, waitedMs: number, { monoMs }: Now): number {
     const holder = this.#holderOf(member);
-    holder.revocation ??= { lateMs: monoMs, tripMsMax: waitedMs, rulesSeq: 0 };
+    if (holder.revocation === undefined) {
+      const isRelapse = monoMs - holder.restoredMs < RELAPSE_MS;
+      holder.revokedMs = isRelapse
+        ? Math.min(REVOKED_MS_MAX, RELAPSE_FACTOR * holder.revokedMs)
+        : REVOKED_MS_MIN;
+      holder.revocation = { lateMs: monoMs, tripMsMax: waitedMs, rulesSeq: 0 };
+    }
     holder.revocation.lateMs = monoMs;
     return holder.endsMs;
   }
@@ -218,8 +233,15 @@ export class GrantedLeases {
   #holderOf(member: MemberId): Holder {
     let holder = this.#holders.get(member);
     if (holder === undefined) {
-      const endsMs = this.#parts.startedMs + READ_LEASE_MS;
-      holder = { endsMs, ringId: undefined, ringSinceMs: NEVER, bypassCount: 0, revocation: undefined };
+      holder = {
+        endsMs: this.#parts.startedMs + READ_LEASE_MS,
+        ringId: undefined,
+        ringSinceMs: NEVER,
+        bypassCount: 0,
+        revocation: undefined,
+        revokedMs: 0,
+        restoredMs: NEVER,
+      };
       this.#holders.set(member, holder);
     }
     return holder;

@@ -62,9 +62,8 @@ describe("2,000 calls a second on two cores", () => {
     { ids: ALL, ms: 400, recoveryMs: 50, mix: PLAIN },
     // With these seeds, the nodes take over 100 ms to catch up.
     ...[1, 4, 10].map((seed) => ({ ids: ALL, ms: 300, recoveryMs: 300, mix: WITH_INCREMENTS, seed })),
-    // Its read lease stays revoked for a second after the last late write, and returns with a heartbeat.
-    { ids: ["n2"], ms: 200, recoveryMs: 1_400, mix: PLAIN },
-    { ids: ["n2"], ms: 400, recoveryMs: 1_400, mix: PLAIN },
+    { ids: ["n2"], ms: 200, recoveryMs: 400, mix: PLAIN },
+    { ids: ["n2"], ms: 400, recoveryMs: 800, mix: PLAIN },
   ])(
     "all succeed within twice a stall of $ms ms on $ids, at their usual cost $recoveryMs ms later",
     ({ ids, ...how }) => {

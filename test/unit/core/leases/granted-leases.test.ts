@@ -107,16 +107,30 @@ function standalone(startedMs = Number.NEGATIVE_INFINITY) {
   return { ...fixture, grants, member, asks };
 }
 
-test("maybeGrant withholds a revoked lease for a second, and for as long as the member is slow", () => {
+test("maybeGrant withholds a revoked lease for as long as the member is slow", () => {
   const { grants, member, asks } = standalone();
   grants.revoke(B, 60, at(0));
-  expect(asks(900)).toBe(false);
 
   member.tripMs = 200;
   expect(asks(60_000)).toBe(false);
   member.tripMs = 1;
 
   expect(asks(60_250)).toBe(true);
+});
+
+test("maybeGrant withholds a revoked lease longer after each relapse, and briefly again after a calm", () => {
+  const { grants, asks } = standalone();
+  let nowMs = 0;
+
+  const revokedMs = [0, 100, 4_000, 100, 5_000].map((calmMs) => {
+    nowMs += calmMs;
+    const sinceMs = nowMs;
+    grants.revoke(B, 60, at(nowMs));
+    while (!asks(nowMs)) nowMs++;
+    return nowMs - sinceMs;
+  });
+
+  expect(revokedMs).toEqual([125, 500, 2_000, 2_000, 125]);
 });
 
 test("revokeForRemoval reports the rest of a lease until the member has confirmed the invalidation", () => {
