@@ -205,7 +205,7 @@ export class Removers extends Callers {
       // An application's event loop can be busy between the steps.
       if (first.ok)
         this.world.queue.after(this.chance.pick([0, 0, 30, 200])!, () => step(Number(first.outcome), ended));
-      else ended({ ...first, applied: "no" });
+      else ended(first);
     };
     for (let each = 0; each < WRITERS; each++) this.later(4, () => this.#use({ client, done() {} }));
     if (by === "clear") this.call(client, { f: "clear", key: "", write: "quorum" }, ended);

@@ -105,6 +105,7 @@ export function makeFixture(
     isResponsive: (member) => usable.has(member),
     mayBeInSync: () => true,
     mayBeBypassed: () => change.mayBeBypassed,
+    isDown: (member) => change.ended.includes(member),
     hasEnded: (member) => change.ended.includes(member),
     plannedRing: undefined,
     get previousRing() {

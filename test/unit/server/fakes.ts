@@ -56,6 +56,7 @@ export class ScriptedCore implements NodeMachine {
     isResponsive: () => true,
     mayBeInSync: () => true,
     mayBeBypassed: () => false,
+    isDown: () => false,
     hasEnded: () => false,
     plannedRing: undefined,
     speaks: () => true,

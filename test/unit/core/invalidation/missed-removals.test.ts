@@ -17,12 +17,12 @@ function keyWhere(cluster: MiniCluster, holds: (replicas: readonly string[]) => 
   return keys.find((key) => holds(ring!.preferenceList(slotOfKey(key))))!;
 }
 
-test("an invalidation removes the keys with a quorum, and fails with ERR_NO_QUORUM, when two of five nodes are down", () => {
+/** Sends the first step of an invalidation to n1, which has a quorum for one stored key but not for all. */
+function invalidateWithout(lose: (cluster: MiniCluster, id: string) => void) {
   const cluster = MiniCluster.settled(hashes, ["n1", "n2", "n3", "n4", "n5"]);
   const key = keyWhere(cluster, (replicas) => !replicas.includes("n5"));
   cluster.answer(cluster.set("n1", key, "old"));
-  for (const id of ["n4", "n5"]) cluster.kill(id);
-
+  for (const id of ["n4", "n5"]) lose(cluster, id);
   const id = cluster.request("n1", {
     kind: "invalidateUpTo",
     tags: [],
@@ -30,9 +30,26 @@ test("an invalidation removes the keys with a quorum, and fails with ERR_NO_QUOR
     version: 0,
     notAfter: 0,
   });
+  return { reply: cluster.answer(id, 500), value: cluster.get("n1", key) };
+}
 
-  expect(cluster.answer(id, 500)).toMatchObject({ code: "ERR_NO_QUORUM", applied: "maybe" });
-  expect(cluster.get("n1", key)).toBeUndefined();
+test("an invalidation removes the keys with a quorum, and fails for good with ERR_NO_QUORUM, when two of five nodes are down", () => {
+  const { reply, value } = invalidateWithout((cluster, id) => {
+    cluster.kill(id);
+    cluster.input("n1", { kind: "refused", member: id as MemberId });
+  });
+
+  expect(reply).toMatchObject({ code: "ERR_NO_QUORUM", applied: "maybe", elsewhere: false });
+  expect(value).toBeUndefined();
+});
+
+test("an invalidation leaves the choice of a version to its retry when only the coordinator has lost two of five nodes", () => {
+  const { reply, value } = invalidateWithout((cluster, id) =>
+    cluster.input("n1", { kind: "link", member: id as MemberId, path: "peer", isUp: false }),
+  );
+
+  expect(reply).toMatchObject({ code: "ERR_NO_QUORUM", elsewhere: true });
+  expect(value).toBe("old");
 });
 
 test.each([

@@ -24,6 +24,7 @@ describe("ClusterMap", async () => {
     isResponsive: (member) => !down.has(member),
     mayBeInSync: () => true,
     mayBeBypassed: () => false,
+    isDown: () => false,
     hasEnded: () => false,
     plannedRing: undefined,
     speaks: () => true,
