@@ -29,18 +29,20 @@ const operation = { opClient: 7, opSeq: 77 };
 const again = { ...operation, attempt: 2 };
 
 /** Sets up a write that was overwritten on all replicas. b remembers the write, and c cannot tell. */
-function replaced(why: "cannot be asked" | "lost its memory"): Trio {
+function replaced(why: "cannot be asked" | "lost its memory") {
   const trio = new Trio(hashes);
+  // Only a coordinates here, and it would forward an `async` write to another first replica.
+  const key = trio.keyOf("a");
   const known = { version: version(500), attempt: 1, number: 0, wasInSync: true };
   trio.node("b").operations.record(7, 77, known);
-  for (const member of ["a", "b", "c"]) trio.put(member, entry({ version: version(600) }));
+  for (const member of ["a", "b", "c"]) trio.put(member, entry({ key, version: version(600) }));
   const { slots, ring } = trio.node("c");
   slots.reset();
   slots.adopt(ring, "c" as MemberId, false);
   if (why === "cannot be asked") trio.lost.add("c");
   // Hold b back, so that the reply of c arrives before a majority has answered.
   trio.held.add("b");
-  return trio;
+  return { trio, key };
 }
 
 describe("An unconditional write", () => {
@@ -330,14 +332,14 @@ describe("A write", () => {
     test.each(["cannot be asked", "lost its memory"] as const)(
       "fails an increment with applied: maybe when one replica knows it as overwritten and another %s",
       (why) => {
-        const trio = replaced(why);
+        const { trio, key } = replaced(why);
 
-        const id = trio.write("k", increment(1), again);
+        const id = trio.write(key, increment(1), again);
         trio.release("b");
         trio.run(2_500);
 
         expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
-        expect(trio.entryIn("a", "k")?.version).toBe(version(600));
+        expect(trio.entryIn("a", key)?.version).toBe(version(600));
       },
     );
 
@@ -386,14 +388,17 @@ describe("An async write", () => {
     for (const member of ["a", "b", "c"]) expect(trio.entryIn(member, key)?.version).toBe(version(500));
   });
 
-  test("is not repeated when one replica knows it as overwritten and another cannot be asked", () => {
-    const trio = replaced("cannot be asked");
+  test.each(["cannot be asked", "lost its memory"] as const)(
+    "is not repeated when one replica knows it as overwritten and another %s",
+    (why) => {
+      const { trio, key } = replaced(why);
 
-    const id = trio.write("k", setTo("v"), { ...again, write });
-    trio.release("b");
-    trio.run(2_500);
+      const id = trio.write(key, setTo("v"), { ...again, write });
+      trio.release("b");
+      trio.run(2_500);
 
-    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
-    expect(trio.entryIn("a", "k")?.version).toBe(version(600));
-  });
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+      expect(trio.entryIn("a", key)?.version).toBe(version(600));
+    },
+  );
 });
