@@ -7,7 +7,6 @@
 import type { Slot } from "../../base/ids.ts";
 import { stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Entry } from "../messages/values.ts";
-import { isForgettingVersion } from "../shared/cleared-entries.ts";
 import { isLock, LOCK_KEPT_MS } from "../shared/entry-metadata.ts";
 import type { Store } from "../store/store.ts";
 
@@ -31,12 +30,11 @@ export function forgetSlot(store: Store, slot: Slot, version: number): void {
  * of the requested lease, counted from when the slot was emptied.
  */
 export function mayBeHeldUnseen(
-  clearedVersion: number,
+  forgottenVersion: number,
   lock: Pick<Entry, "format" | "value"> & { readonly ttlMs: number },
   wallMs: number,
 ): boolean {
-  const clearedMs = wallMsOf(clearedVersion);
   const leaseMs = lock.ttlMs - LOCK_KEPT_MS;
-  if (wallMs >= clearedMs + leaseMs || !isForgettingVersion(clearedVersion)) return false;
+  if (forgottenVersion === 0 || wallMs >= wallMsOf(forgottenVersion) + leaseMs) return false;
   return leaseMs > 0 && isLock(lock);
 }

@@ -469,6 +469,10 @@ export class SegmentStore implements Store {
     return this.#table.ledger.cleared(slot);
   }
 
+  forgottenVersion(slot: Slot): number {
+    return this.#table.ledger.forgotten.get(slot) ?? 0;
+  }
+
   newest(slot: Slot): number {
     return this.#table.ledger.newest(slot);
   }

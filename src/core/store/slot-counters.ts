@@ -8,6 +8,7 @@
 
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
+import { isForgettingVersion } from "../shared/cleared-entries.ts";
 import { addToDigest, entryHash, subtractFromDigest } from "./digest.ts";
 import type { EntryVersion } from "./entry.ts";
 import { GENERATIONS } from "./record-layout.ts";
@@ -33,6 +34,8 @@ export class SlotCounters {
   readonly #generations = new Uint8Array(SLOT_COUNT);
   /** The number of locks in each slot. A slot without any can be cleared lazily. */
   readonly locks = new Uint32Array(SLOT_COUNT);
+  /** See `Store.forgottenVersion`. Most nodes never lose a slot, and have no entry. */
+  readonly forgotten = new Map<number, number>();
   #valueTotal = 0;
   #total = 0;
 
@@ -108,12 +111,15 @@ export class SlotCounters {
   /** Records that the slot was cleared up to `version`, so that writes up to that version are rejected. */
   raiseCleared(slot: number, version: number): void {
     this.raiseFloor(slot, version);
-    if (version > this.cleared(slot)) this.#slots[slot * STRIDE + CLEARED] = version;
+    if (version <= this.cleared(slot)) return;
+    this.#slots[slot * STRIDE + CLEARED] = version;
+    if (isForgettingVersion(version)) this.forgotten.set(slot, version);
   }
 
   resetFloors(slot: number): void {
     this.#slots[slot * STRIDE + FLOOR] = 0;
     this.#slots[slot * STRIDE + CLEARED] = 0;
+    this.forgotten.delete(slot);
   }
 
   /** An upper bound on the versions of the slot's records. */

@@ -317,6 +317,8 @@ export interface Store {
   floor(slot: Slot): number;
   /** The version up to which `clear` has removed the slot's entries; 0 for none. */
   clearedVersion(slot: Slot): number;
+  /** The latest such version that followed a lost majority; 0 for none. Later clears leave it. */
+  forgottenVersion(slot: Slot): number;
   /** An upper bound on the versions in the slot; 0 if the slot never had an entry. Constant cost. */
   newest(slot: Slot): number;
   /** Raises the slot's floor to at least `version`. A write of an absent key must be newer than the floor. */

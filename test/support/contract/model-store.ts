@@ -27,6 +27,7 @@ interface Item {
 /** The store interface without the methods for eviction, because the model never evicts. */
 export type BasicStore = Omit<
   Store,
+  | "forgottenVersion"
   | "openCollection"
   | "giveBack"
   | "observe"
