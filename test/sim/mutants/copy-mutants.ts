@@ -43,13 +43,11 @@ export const COPY_MUTANTS: readonly Control[] = [
     name: "packed-without-floors",
     title: "a reply with packed records does not say what its source has evicted",
     overrides: {
-      isFull: true,
-      tombstoneShare: 0,
       createNode: changingMessages((message) =>
         message.kind === "pulledSlots" ? { ...message, floors: message.floors.map(() => 0) } : message,
       ),
     },
-    scenario: "old-snapshots",
-    catches: ["convergence", "no acknowledged write lost", "an invalidated entry never returns"],
+    scenario: "dropped-tombstones",
+    catches: ["convergence"],
   },
 ];

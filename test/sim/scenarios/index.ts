@@ -20,9 +20,10 @@ import { hotKeys } from "./hot-keys.ts";
 import { INVALIDATION_SCENARIOS } from "./invalidation.ts";
 import { lateRetries } from "./late-retries.ts";
 import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
+import { LEASE_RACES } from "./lease-races.ts";
 import { cutOffWhileJoining, evictedWhileCopying, joinAndLeave, stoppedTwin, twin } from "./membership.ts";
 import { nearest } from "./nearest.ts";
-import { endlessLoad, oldSnapshots } from "./old-snapshots.ts";
+import { droppedTombstones, endlessLoad, oldSnapshots } from "./old-snapshots.ts";
 import { evictedOverwrite, overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
@@ -88,6 +89,7 @@ export const SCENARIOS: readonly Scenario[] = [
   warmResize,
   warmOneByOne,
   oldSnapshots,
+  droppedTombstones,
   copiedEntries,
   endlessLoad,
   ...LATE_SNAPSHOT_SCENARIOS,
@@ -95,6 +97,7 @@ export const SCENARIOS: readonly Scenario[] = [
   asyncOrder,
   readTakeover,
   ...READ_LEASE_SCENARIOS,
+  ...LEASE_RACES,
   pause,
   asleep,
   sleep,

@@ -84,6 +84,40 @@ export const oldSnapshots: Scenario = {
   },
 };
 
+/** Checks as soon as the node may answer reads. Anti-entropy would remove the values a moment later. */
+export const droppedTombstones: Scenario = {
+  name: "dropped-tombstones",
+  title:
+    "A node restarts from a snapshot with deleted values, whose tombstones the others have dropped: it keeps none.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const world = make({ snapshotEveryMs: 500, tombstoneShare: 0 });
+    world.bootCluster(3);
+    const client = world.startClient("c1");
+    callAll(
+      world,
+      client,
+      CHANGED.map((key) => setOf(key, chance)),
+    );
+    world.run(1_500);
+    const node = chance.pick(world.running)!;
+    const old = node.backup().slice(-1);
+    callAll(
+      world,
+      client,
+      CHANGED.map((key) => ({ f: "delete", key, write: "quorum" })),
+    );
+    world.run(1_000);
+    world.crash(node.id);
+    node.disk.splice(0, node.disk.length, ...old);
+    world.restart(node.id);
+    world.await(`${node.id} to be in sync`, () => node.status?.isReady === true, 60_000);
+    const diverged = findDivergence(world, CHANGED);
+    if (diverged.length > 0) throw new Violation("convergence", diverged.join("\n"));
+    finish(world);
+  },
+};
+
 export const endlessLoad: Scenario = {
   name: "endless-load",
   title:
