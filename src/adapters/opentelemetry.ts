@@ -26,8 +26,8 @@ const HISTOGRAMS = new WeakMap<MeterProvider, Histogram>();
 type Call = (...args: readonly unknown[]) => Promise<unknown>;
 
 /**
- * Wraps a cache so that each call produces a span and a sample in `db.client.operation.duration`. Its views
- * and collections are instrumented too. A `getOrSet` loader or a transaction body runs inside the span.
+ * Wraps a cache so that each call produces a span and a sample in `db.client.operation.duration`. Its views,
+ * namespaces and collections are instrumented too. A loader or a transaction body runs inside the span.
  *
  * @example
  * ```ts
@@ -70,7 +70,8 @@ export function instrument(cache: Cache): Cache {
         const member: unknown = Reflect.get(target, name, target);
         if (typeof member !== "function") return member;
         const call = member.bind(target) as (...args: readonly unknown[]) => object;
-        if (name === "view") return (...args: readonly unknown[]) => wrap(call(...args), methods);
+        if (name === "view" || name === "namespace")
+          return (...args: readonly unknown[]) => wrap(call(...args), methods);
         const ofCollection = COLLECTIONS.get(name);
         if (ofCollection !== undefined)
           return (...args: readonly unknown[]) => wrap(call(...args), ofCollection, `${String(name)}.`);

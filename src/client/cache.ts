@@ -36,6 +36,7 @@ import { type ClusterTopology, topologyOf } from "./calls/cluster-topology.ts";
 import { traceCalls } from "./calls/diagnostics.ts";
 import { creationMetadata } from "./calls/encode-with-metadata.ts";
 import { resolveKeep } from "./calls/keep-options.ts";
+import { namespacePrefix } from "./calls/namespaces.ts";
 import { PerKeyWaitQueues } from "./calls/per-key-wait-queues.ts";
 import { ping } from "./calls/ping.ts";
 import type { RateLimitOptions, RateLimitResult } from "./calls/rate-limit.ts";
@@ -68,7 +69,7 @@ import { OrderedCalls } from "./order/ordered-calls.ts";
 import type { Member } from "./values/collection-value.ts";
 import { encodeField, encodeValue } from "./values/value-codec.ts";
 
-/** The settings of a namespace created by `Cache.view`. */
+/** The settings of a cache created by `Cache.view` or `Cache.namespace`. */
 interface View {
   readonly prefix: string;
   readonly keep: KeepPlan;
@@ -303,7 +304,7 @@ export class Cache<V = unknown> {
   }
 
   /**
-   * Returns a namespace: a cache for the keys under a prefix, with its own defaults. Its `clear()` and
+   * Returns a view: a cache for the keys under a prefix, with its own defaults. Its `clear()` and
    * `size()` cover only those keys. `clear()` is fast: it invalidates the prefix instead of scanning keys.
    * With `view<User>(...)`, reads return that type, and the compiler checks that writes have it.
    *
@@ -316,24 +317,36 @@ export class Cache<V = unknown> {
   view<T = V, Given extends [unknown] = [T]>(prefix: string, defaults: ViewOptions = {}): Cache<Given[0]> {
     const name = this.#context.prefix + checkPrefix(prefix);
     if (name === this.#context.prefix) throw invalidArgument("prefix", "at least one character", prefix);
-    const given = checkOptions<ViewOptions & CallOptions>(defaults, OPTION_NAMES.view);
-    const keep = resolveKeep(given, this.#context.keep);
-    const { near: isNear = this.#context.isNear } = given;
-    if (typeof isNear !== "boolean") throw invalidArgument("near", "true or false", isNear);
-    const { stats, order } = this.#context;
-    return new Cache(this.#driver, {
-      prefix: checkPrefix(name),
-      keep,
-      isNear,
-      stats,
-      order,
-      shared: this.#shared,
-    });
+    return this.#derive(
+      { prefix: checkPrefix(name), keep: this.#context.keep, stats: this.#context.stats },
+      defaults,
+    );
   }
 
   /**
-   * Returns statistics of this client's reads and `getOrSet` loads since it connected. The counts include
-   * calls made through every {@link Cache.view} of this client.
+   * Returns a view that shares no key, tag, lock, channel or statistics with any other namespace, whatever
+   * their names. That holds for a namespace inside another too. The cache or view that it is made from
+   * contains it, with the prefix `%ns/NAME:`. Nothing is sent, so you can call this for each request.
+   *
+   * @example
+   * ```ts
+   * const tenant = cache.namespace("acme", { ttl: "10m" });
+   * await tenant.invalidateTags("products"); // only those of acme
+   * ```
+   */
+  namespace<T = V, Given extends [unknown] = [T]>(name: string, defaults: ViewOptions = {}): Cache<Given[0]> {
+    const { keep, stats } = this.#context;
+    const prefix = namespacePrefix(name, { prefix: this.#context.prefix, namespace: keep.namespace });
+    return this.#derive(
+      { prefix, keep: { ...keep, namespace: prefix }, stats: stats.ofNamespace(prefix) },
+      defaults,
+    );
+  }
+
+  /**
+   * Returns statistics of this client's reads and loads since it connected, through all its views and
+   * namespaces. In a namespace they count only its own, except for the figures of the connections, from
+   * `retries` to `queued`.
    *
    * @example
    * ```ts
@@ -343,7 +356,7 @@ export class Cache<V = unknown> {
   stats(): CacheStats {
     const { near, core } = this.#driver;
     return this.#context.stats.snapshot(
-      near?.stats,
+      near?.sizeOf(this.#context.keep.namespace),
       core.troubleCounts,
       core.queued + this.#context.order.waitingCount,
     );
@@ -740,7 +753,7 @@ export class Cache<V = unknown> {
    * Releases this client's locks, waits for calls in flight, then closes the connections. It waits up to five
    * seconds for `getOrSet` loads, background refreshes and transactions. New calls fail with ERR_CLOSED. Also
    * stops a node that `createCache` started. A second call waits for the first. Does nothing on a cache
-   * returned by {@link Cache.view}.
+   * returned by {@link Cache.view} or {@link Cache.namespace}.
    *
    * @example
    * ```ts
@@ -754,6 +767,21 @@ export class Cache<V = unknown> {
   /** {@link Cache.close}, for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #derive<T>({ prefix, keep, stats }: Pick<View, "prefix" | "keep" | "stats">, defaults: unknown): Cache<T> {
+    const given = checkOptions<ViewOptions & CallOptions>(defaults, OPTION_NAMES.view);
+    const { near: isNear = this.#context.isNear } = given;
+    if (typeof isNear !== "boolean") throw invalidArgument("near", "true or false", isNear);
+    const { order } = this.#context;
+    return new Cache(this.#driver, {
+      prefix,
+      keep: resolveKeep(given, keep),
+      isNear,
+      stats,
+      order,
+      shared: this.#shared,
+    });
   }
 
   #collection(kind: CollectionKind, key: string, options: unknown): CollectionKey {

@@ -45,6 +45,8 @@ export function runProgram(cache: Cache, prng: Prng, options: ProgramOptions): P
 class Program {
   readonly #root: Cache;
   readonly #cache: Cache;
+  /** A namespace with the same keys and tags, whose calls must change nothing for the program. */
+  readonly #neighbour: Cache;
   readonly #prng: Prng;
   readonly #options: ProgramOptions;
   readonly #keys = ["a:1", "a:2", "b:1", "b:2"];
@@ -54,7 +56,9 @@ class Program {
 
   constructor(cache: Cache, prng: Prng, options: ProgramOptions) {
     this.#root = cache;
-    this.#cache = cache.view(`${prng.uint32()}/`, { near: options.near });
+    const [name, defaults] = [`${prng.uint32()}/`, { near: options.near }];
+    this.#cache = cache[prng.pick(["view", "namespace"] as const)!](name, defaults);
+    this.#neighbour = cache.namespace(name.slice(0, -1), defaults);
     this.#prng = prng;
     this.#options = options;
   }
@@ -256,6 +260,11 @@ class Program {
       invalidateTags: () => {
         const tag = prng.pick(TAGS)!;
         return [cache.invalidateTags(tag), this.#removeIf((_, { tags }) => tags.includes(tag))];
+      },
+      neighbour: (key) => {
+        const other = this.#neighbour;
+        const removal = prng.chance(0.5) ? other.invalidateTags(TAGS) : other.clear();
+        return [Promise.all([removal, other.increment(key)]).then(() => true), true];
       },
       clearView: (key) => {
         const prefix = key.slice(0, 2);

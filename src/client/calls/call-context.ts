@@ -22,7 +22,7 @@ export class CallContext {
   readonly keep: KeepPlan;
   /** Whether reads use the near cache. */
   readonly isNear: boolean;
-  /** The counters of the client, which its views share. */
+  /** The counters of the client or namespace, which its views share. */
   readonly stats: ClientStats;
   /** Keeps the order of the calls of the client and all its views. */
   readonly order: OrderedCalls;

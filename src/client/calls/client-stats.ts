@@ -1,9 +1,10 @@
-// A client's read and load statistics.
+// The read and load statistics of a client, and of its namespaces.
 
+import { LRUCache } from "lru-cache";
 import type { TroubleCounts } from "../core/contract/state-machine-types.ts";
-import type { NearStats } from "../driver/near-layer.ts";
+import type { NearSize, NearStats } from "../driver/near-layer.ts";
 
-/** Counters of one client since it connected, and its hit ratio. */
+/** Counters of one client or namespace since the client connected, and its hit ratio. */
 export interface CacheStats {
   /** Reads that found a fresh value, counted per key. */
   readonly hits: number;
@@ -36,7 +37,10 @@ export interface CacheStats {
   readonly near: NearStats;
 }
 
-const NO_NEAR: NearStats = Object.freeze({ hits: 0, entries: 0, bytes: 0 });
+/** Beyond this many namespaces, the least recently opened one counts from zero when it is opened again. */
+const NAMESPACES_MAX = 10_000;
+
+const NO_NEAR: NearSize = Object.freeze({ entries: 0, bytes: 0 });
 const NO_TROUBLE: Readonly<TroubleCounts> = Object.freeze({
   retries: 0,
   failovers: 0,
@@ -49,15 +53,38 @@ type LoadCount = "stale" | "loads" | "loadErrors" | "loadMs" | "loadsAlone" | "n
 export class ClientStats {
   #hits = 0;
   #misses = 0;
+  #nearHits = 0;
   readonly #counts = { stale: 0, loads: 0, loadErrors: 0, loadMs: 0, loadsAlone: 0, notKept: 0 };
+
+  /** For a namespace: the client's statistics, which include it. */
+  readonly #total: ClientStats | undefined;
+  #namespaces: LRUCache<string, ClientStats> | undefined;
+
+  constructor(total?: ClientStats) {
+    this.#total = total;
+  }
+
+  /** Returns the statistics of the namespace with this prefix, which all its instances share. */
+  ofNamespace(prefix: string): ClientStats {
+    if (this.#total !== undefined) return this.#total.ofNamespace(prefix);
+    this.#namespaces ??= new LRUCache({ max: NAMESPACES_MAX, memoMethod: () => new ClientStats(this) });
+    return this.#namespaces.memo(prefix);
+  }
 
   count(name: LoadCount, amount = 1): void {
     this.#counts[name] += amount;
+    this.#total?.count(name, amount);
   }
 
   read(isFound: boolean): void {
     if (isFound) this.#hits++;
     else this.#misses++;
+    this.#total?.read(isFound);
+  }
+
+  nearHit(): void {
+    this.#nearHits++;
+    this.#total?.nearHit();
   }
 
   snapshot(near = NO_NEAR, trouble = NO_TROUBLE, queued = 0): CacheStats {
@@ -70,7 +97,7 @@ export class ClientStats {
       loadMs: Math.round(this.#counts.loadMs),
       ...trouble,
       queued,
-      near,
+      near: { hits: this.#nearHits, ...near },
     };
   }
 }

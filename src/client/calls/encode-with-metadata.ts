@@ -5,6 +5,7 @@ import { type Metadata, withMetadata } from "../../core/shared/entry-metadata.ts
 import type { KeepPlan } from "../driver/client-settings.ts";
 import { type EncodedValue, encodeValue } from "../values/value-codec.ts";
 import { checkTagCount } from "./keep-options.ts";
+import { storedTag } from "./namespaces.ts";
 
 const encoder = new TextEncoder();
 
@@ -33,7 +34,7 @@ const NOT_LOADED: Origin = Object.freeze({ loadMs: 0, since: 0 });
  */
 export function encodeKept(
   value: unknown,
-  { ttlMs, staleMs, tags, isPinned, isEvictedLast }: KeepPlan,
+  { ttlMs, staleMs, tags, namespace, isPinned, isEvictedLast }: KeepPlan,
   { hashes, bytesMax, useRecords }: Encoding,
   origin = NOT_LOADED,
 ): EncodedValue & { readonly ttlMs: number } {
@@ -49,7 +50,10 @@ export function encodeKept(
     isPinned,
     isEvictedLast,
     isNegative: origin.isNothing === true,
-    tags: tags.map((tag) => ({ hash: hashes.hash32(tag), text: encoder.encode(tag) })),
+    tags: tags.map((own) => {
+      const tag = storedTag(own, namespace);
+      return { hash: hashes.hash32(tag), text: encoder.encode(tag) };
+    }),
   };
   const bytes = withMetadata(encoded.bytes, encoded.format, metadata);
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };

@@ -21,6 +21,7 @@ export function resolveKeep(options: KeepOptions, defaults: KeepPlan): KeepPlan 
   if (evictLast !== undefined && typeof evictLast !== "boolean")
     throw invalidArgument("evictLast", "true or false", evictLast);
   return {
+    namespace: defaults.namespace,
     isPinned: pinned ?? defaults.isPinned,
     isEvictedLast: evictLast ?? defaults.isEvictedLast,
     ttlMs: ttl === undefined ? defaults.ttlMs : checkLifetime(ttl),
@@ -42,6 +43,7 @@ export const NO_KEEP: KeepPlan = Object.freeze({
   ttlMs: 0,
   staleMs: 0,
   tags: NO_TAGS,
+  namespace: "",
   isPinned: false,
   isEvictedLast: false,
 });

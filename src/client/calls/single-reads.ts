@@ -17,6 +17,7 @@ import { SingleWaiter, ValueWaiter, type Waiter } from "../driver/waiters.ts";
 import { checkOptions, OPTION_NAMES, type ReadOptions } from "./arguments.ts";
 import type { CallContext } from "./call-context.ts";
 import { described, rejecter } from "./failed-calls.ts";
+import { ownTags } from "./namespaces.ts";
 
 /** A value with its metadata. */
 export interface CacheEntry<T = unknown> {
@@ -68,7 +69,9 @@ export class SingleReads {
   async getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
     try {
       const reply = await this.read(key, "entry", options);
-      return reply.found ? entryOf(reply, this.#context.decode(reply.format, reply.value) as T) : undefined;
+      return reply.found
+        ? entryOf(reply, this.#context.decode(reply.format, reply.value) as T, this.#context.keep.namespace)
+        : undefined;
     } catch (error) {
       throw described(error, this.#context.callOf("getEntry", key, options));
     }
@@ -123,7 +126,9 @@ export class SingleReads {
   /** Returns the near cache's entry for a full key, unless an earlier call of this client may change it. */
   nearEntry(name: string): NearHit | undefined {
     const entry = this.#driver.near?.get(name);
-    return entry !== undefined && this.#context.order.mayServe(name, entry) ? entry : undefined;
+    if (entry === undefined || !this.#context.order.mayServe(name, entry)) return undefined;
+    this.#context.stats.nearHit();
+    return entry;
   }
 
   /** For each full key, the entry of the near cache or of the node in this process, if one may answer. */
@@ -148,6 +153,7 @@ export class SingleReads {
       const value = order.mayServe(name) ? this.#driver.near?.value(name, decode) : undefined;
       if (value === undefined) return undefined;
       this.#context.stats.read(true);
+      this.#context.stats.nearHit();
       return Promise.resolve(value);
     } catch (error) {
       return new Promise((resolve, fail) =>
@@ -164,9 +170,9 @@ export class SingleReads {
   }
 }
 
-function entryOf<T>(reply: GetReply, value: T): CacheEntry<T> {
+function entryOf<T>(reply: GetReply, value: T, namespace: string): CacheEntry<T> {
   const expiresAt = freshUntil(reply);
-  const tags = tagsIn(reply);
+  const tags = ownTags(tagsIn(reply), namespace);
   return {
     value,
     version: reply.version,

@@ -54,6 +54,8 @@ export interface KeepPlan {
   readonly ttlMs: number;
   readonly staleMs: number;
   readonly tags: readonly string[];
+  /** The prefix of the namespace that the tags belong to; "" for none. */
+  readonly namespace: string;
   readonly isPinned: boolean;
   readonly isEvictedLast: boolean;
 }

@@ -6,7 +6,8 @@ import type { Decode } from "../values/value-codec.ts";
 import type { Waiter } from "./waiters.ts";
 
 export interface NearLayer {
-  readonly stats: NearStats;
+  /** The size of the entries with this prefix. Any prefix but "" takes a pass over all entries. */
+  sizeOf(prefix: string): NearSize;
   get(key: string): NearHit | undefined;
   value(key: string, decode: Decode): unknown;
   /** Each read and each other call passes its waiter through one of these two before it starts. */
@@ -27,6 +28,8 @@ export interface NearHit extends GetReply {
   /** Returns the value, which the caller may change. Plain data is usually decoded only once. */
   copy(decode: Decode): unknown;
 }
+
+export type NearSize = Omit<NearStats, "hits">;
 
 export interface NearStats {
   readonly hits: number;

@@ -63,7 +63,7 @@ test("Calls are spans, of views too, without keys and values", async () => {
 });
 
 test("instrument records a span for publish, lock and each call of a collection", async () => {
-  const view = cache.view("spans:");
+  const view = cache.namespace("spans").view("spans:");
   await view.hash("hash").set("name", "Ada");
   expect(await view.hash("hash").get("name")).toBe("Ada");
   await view.setOf("set").add("ada");

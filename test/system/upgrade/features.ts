@@ -34,6 +34,14 @@ export async function expectFeaturesToWork(cache: Cache): Promise<void> {
     return cache.get(key);
   };
   await expect.poll(keep, { timeout: 20_000 }).toBe("loaded");
+  const [one, other] = [cache.namespace(key), cache.namespace(`${key}2`)];
+  for (const tenant of [one, other]) await tenant.set("a", "set", { tags: ["group"] });
+  await one.invalidateTags("group");
+  const list = (tenant: Cache) => tenant.getOrSetMany(["a", "b"], (keys) => keys);
+  expect([await list(one), await list(other)]).toEqual([
+    ["a", "b"],
+    ["set", "b"],
+  ]);
   const lock = await cache.lock("job", { wait: "20s", lease: "60s" });
   await expect(cache.lock("job", { wait: 0 })).rejects.toMatchObject({ code: "ERR_LOCKED" });
   await lock.release();

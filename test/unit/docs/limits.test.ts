@@ -27,6 +27,11 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "nesting depth of a value": ["client VALUE_DEPTH_MAX"],
   "objects and arrays in a value": ["client VALUE_CONTAINERS_MAX"],
   "tags per value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
+  "[namespace](loading.md#namespaces) names with their parents', and the view prefix before them": [
+    "client/calls PATH_BYTES_MAX",
+    "client/calls VIEW_BYTES_MAX",
+  ],
+  "namespaces with statistics": ["client/calls NAMESPACES_MAX"],
   "duration of a `getOrSet` load": ["core/coordinator LOAD_MS_MAX"],
   "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
   "members of a [hash, set or sorted set](sdk.md#collections)": ["core/collections COLLECTION_MEMBERS_MAX"],

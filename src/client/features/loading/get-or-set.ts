@@ -6,6 +6,7 @@ import { checkTtlOptions, invalidArgument, OPTION_NAMES, type Ttl } from "../../
 import type { CallContext } from "../../calls/call-context.ts";
 import { traceFailure } from "../../calls/diagnostics.ts";
 import { described, fromApplication } from "../../calls/failed-calls.ts";
+import { storedTag } from "../../calls/namespaces.ts";
 import type { SingleReads } from "../../calls/single-reads.ts";
 import type { NearGetOptions } from "../../driver/near-layer.ts";
 import { type LoadedRows, rowsOf } from "./loaded-rows.ts";
@@ -104,7 +105,7 @@ export class GetOrSet {
       ((work: Promise<void>, name: string): void =>
         void new Promise((resolve) => resolve(extend(work))).catch((error: unknown) => onError(error, name)));
     const common = {
-      tags: tags.map((tag) => driver.hashes.hash32(tag)),
+      tags: tags.map((tag) => driver.hashes.hash32(storedTag(tag, keep.namespace))),
       timeoutMs: this.#context.timeoutOf(given),
       isPatient: given.timeout === undefined && !driver.options.isTimeoutGiven,
       loadTimeoutMs,

@@ -19,7 +19,7 @@ import { REQUEST_KINDS } from "../../../core/requests/request-kinds.ts";
 import { freshUntil } from "../../../core/shared/entry-metadata.ts";
 import type { CallRequest } from "../../core/contract/state-machine-types.ts";
 import type { NearOptions } from "../../driver/client-settings.ts";
-import type { NearGetOptions, NearHit, NearLayer, NearStats } from "../../driver/near-layer.ts";
+import type { NearGetOptions, NearHit, NearLayer, NearSize } from "../../driver/near-layer.ts";
 import type { CallResult, Waiter } from "../../driver/waiters.ts";
 import { type Decode, decodeValue } from "../../values/value-codec.ts";
 import type { ChangeLogCursors, Source } from "./change-log-cursors.ts";
@@ -108,7 +108,6 @@ export class NearCache implements NearLayer {
   readonly #used = new Set<string>();
   readonly #invalidations = new RecentInvalidations();
   #decodedBytes = 0;
-  #hits = 0;
   #wasUsed = false;
 
   /** @param following Tracks the nodes' change logs. Without it, every entry expires after `staleMs`. */
@@ -124,7 +123,7 @@ export class NearCache implements NearLayer {
     this.#nowMs = nowMs;
     this.#entries = new LRUCache({
       maxSize: options.bytesMax,
-      sizeCalculation: ({ content }, key) => ENTRY_BYTES + key.length + content.length,
+      sizeCalculation: entryBytes,
       dispose: (entry, key, reason) => {
         if (entry.value !== undefined) this.#decodedBytes -= entry.valueBytes;
         if (reason === "set") return;
@@ -134,9 +133,15 @@ export class NearCache implements NearLayer {
     });
   }
 
-  get stats(): NearStats {
-    const { size, calculatedSize } = this.#entries;
-    return { hits: this.#hits, entries: size, bytes: calculatedSize };
+  sizeOf(prefix: string): NearSize {
+    if (prefix === "") return { entries: this.#entries.size, bytes: this.#entries.calculatedSize };
+    const size = { entries: 0, bytes: 0 };
+    this.#entries.forEach((entry, key) => {
+      if (!key.startsWith(prefix)) return;
+      size.entries++;
+      size.bytes += entryBytes(entry, key);
+    });
+    return size;
   }
 
   /** Whether the near cache has served or stored a value since this method was last called. */
@@ -215,7 +220,6 @@ export class NearCache implements NearLayer {
       entry.usedMs = Math.floor(nowMs);
       this.#entries.get(key);
     }
-    this.#hits++;
     this.#wasUsed = true;
     return entry;
   }
@@ -365,6 +369,10 @@ export class NearCache implements NearLayer {
 function contentOf(bytes: Uint8Array): NearEntry["content"] {
   if (bytes.length > TEXT_BYTES_MAX) return new Uint8Array(bytes);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+}
+
+function entryBytes({ content }: NearEntry, key: string): number {
+  return ENTRY_BYTES + key.length + content.length;
 }
 
 function bytesOf({ content }: NearEntry): Uint8Array {

@@ -54,6 +54,7 @@ const CALLS: Record<string, (given: never) => unknown> = {
   clear: (given) => cache.clear(given),
   keys: (given) => cache.keys(given).next(),
   watch: (given) => cache.watch(given),
+  namespace: (given) => cache.namespace("n", given),
   view: (given) => cache.view("v:", given),
 };
 

@@ -42,6 +42,10 @@ await cache.getOrSetMany(["1"], () => new Map([[1, user]]));
 // @ts-expect-error the view holds users
 await cache.view<User>("u:").getOrSetMany(["1"], (ids) => ids);
 
+// A namespace is typed like a view.
+same<Cache<User>>()(cache.namespace<User>("acme", { ttl: "1m" }));
+same<Cache<User>>()(cache.view<User>("u:").namespace("acme"));
+
 // A loader with results of several types must be async.
 same<User | "none">()(
   await cache.getOrSet("u", async ({ key }) => (key ? loadUser(key) : ("none" as const))),

@@ -71,6 +71,7 @@ describe("Loader", () => {
         isPinned: false,
         isEvictedLast: false,
         tags: [],
+        namespace: "",
         emptyMs: 0,
         isStorable: true,
         ...over,

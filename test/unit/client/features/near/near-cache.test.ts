@@ -330,7 +330,7 @@ describe("NearCache", () => {
       if (index % 10 === 0) for (const key of hot) near.get(key);
     }
 
-    expect(near.stats.bytes).toBeLessThanOrEqual(100_000);
+    expect(near.sizeOf("").bytes).toBeLessThanOrEqual(100_000);
     expect(hot.filter((key) => near.get(key) === undefined)).toEqual([]);
   });
 

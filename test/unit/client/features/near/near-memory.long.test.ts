@@ -21,7 +21,7 @@ test.each<[string, (id: number) => unknown]>([
   let nowMs = 0;
   const near = new NearCache({ bytesMax: BYTES_MAX, staleMs: 1e9 }, TEST_HASHES.hash32, () => nowMs++);
   let count = 0;
-  for (; near.stats.bytes < 0.99 * BYTES_MAX; count++) {
+  for (; near.sizeOf("").bytes < 0.99 * BYTES_MAX; count++) {
     const list = Array.from({ length: 100 }, (_, index) => itemOf(100 * count + index));
     const { format, bytes: value } = encodeValue(list, BYTES_MAX);
     while (near.value(`k${count}`) === undefined)
@@ -29,7 +29,7 @@ test.each<[string, (id: number) => unknown]>([
         .reading(`k${count}`, { want: "entry" }, { settle: () => {} })
         .settle({ kind: "got", id: 0, found: true, format, value, version: 1, expiresAt: 0 });
   }
-  expect(near.stats.entries).toBe(count);
+  expect(near.sizeOf("").entries).toBe(count);
 
   const fullBytes = heapBytes();
   near.clear();

@@ -1,0 +1,74 @@
+// The stored form of a namespace's keys, channels, locks and tags. Nodes know nothing of namespaces: each is
+// a prefix, chosen so that none begins with another.
+//
+//   cache.namespace("acme")                             %ns/acme:
+//   cache.view("app:").namespace("a:b")                 app:%ns/a%3Ab:
+//   cache.namespace("acme").namespace("eu")             %ns/acme/eu:
+//   cache.namespace("acme").view("v").namespace("eu")   %ns/acme/v%/eu:
+//
+// The first mark ends the enclosing view's prefix, and the next colon ends the path, whose names are escaped.
+// Braces are escaped too, or a name could put all its keys into one slot. Snapshots contain these prefixes,
+// so this encoding must never change.
+
+import { createHash } from "node:crypto";
+import { TAG_BYTES_MAX } from "../../core/shared/entry-metadata.ts";
+import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
+import { isWellFormed } from "../values/validate-value.ts";
+import { invalidArgument, invalidKey } from "./arguments.ts";
+
+const MARK = "%ns/";
+/** A longer path is replaced by its digest. */
+const PATH_BYTES_MAX = 100;
+/** The longest view prefix before a namespace. With the longest path, it leaves a tag room for a digest. */
+const VIEW_BYTES_MAX = 100;
+
+/**
+ * Returns the prefix of a namespace.
+ *
+ * @param parent The key prefix of the cache that creates it, and the prefix of that cache's namespace or "".
+ * @throws {CacheError} ERR_INVALID_ARGUMENT
+ */
+export function namespacePrefix(
+  name: unknown,
+  parent: Readonly<Record<"prefix" | "namespace", string>>,
+): string {
+  if (typeof name !== "string" || name === "")
+    throw invalidArgument("name", "a string that is not empty", name);
+  if (!isWellFormed(name)) throw invalidKey("valid Unicode, without half a surrogate pair", "name");
+  const { prefix, namespace } = parent;
+  if (namespace === "") {
+    if (prefix.includes(MARK) || !hasUtf8LengthWithin(prefix, VIEW_BYTES_MAX))
+      throw invalidKey(
+        `at most ${VIEW_BYTES_MAX} bytes, without "${MARK}", in a view that has namespaces`,
+        "prefix",
+      );
+    return prefixOf(prefix, escaped(name));
+  }
+  const [view, path] = namespace.slice(0, -1).split(MARK) as [string, string];
+  const inner = prefix === namespace ? "" : `${escaped(prefix.slice(namespace.length))}%/`;
+  return prefixOf(view, `${path}/${inner}${escaped(name)}`);
+}
+
+function prefixOf(view: string, path: string): string {
+  return `${view}${MARK}${hasUtf8LengthWithin(path, PATH_BYTES_MAX) ? path : digestOf(path)}:`;
+}
+
+function escaped(name: string): string {
+  return name.replaceAll(/[%/:{}]/g, encodeURIComponent);
+}
+
+/** Returns a tag as the nodes know it. A tag that would be too long is replaced by its digest. */
+export function storedTag(tag: string, namespace: string): string {
+  if (namespace === "") return tag;
+  return namespace + (hasUtf8LengthWithin(namespace + tag, TAG_BYTES_MAX) ? tag : digestOf(tag));
+}
+
+/** Returns the namespace's own among an entry's tags. {@link storedTag} turns them back. */
+export function ownTags(stored: readonly string[], namespace: string): readonly string[] {
+  return stored.filter((tag) => tag.startsWith(namespace)).map((tag) => tag.slice(namespace.length));
+}
+
+/** No escaped name begins like this. */
+function digestOf(text: string): string {
+  return `%=${createHash("sha256").update(text).digest("base64url")}`;
+}
