@@ -331,3 +331,26 @@ test("Drizzle repeats a query only after a write to its table, or an invalidatio
   await db.insert(users).values({ id: 2 });
   expect(await counts()).toEqual([2, 2]);
 });
+
+test("once runs a request once for concurrent and later callers, and again after it has failed", async () => {
+  const { once: runOnce } = await load("idempotency.js");
+  const key = `payment ${Math.random()}`;
+  const pay = vi.fn(async () => "paid");
+
+  await expect(runOnce(key, () => Promise.reject(new Error("declined")))).rejects.toThrow("declined");
+  const replies = await Promise.all([1, 2, 3].map(() => runOnce(key, pay)));
+
+  expect([...replies, await runOnce(key, pay)]).toEqual(["paid", "paid", "paid", "paid"]);
+  expect(pay).toHaveBeenCalledTimes(1);
+});
+
+test("two shapes of a user do not see each other, and an invalidation reaches both", async () => {
+  const { getUser, forgetUser } = await load("users.js");
+  const old = cache.view("user:v1:", { tags: ["user:7"] });
+  await old.set("7", "Ada");
+
+  expect(await getUser("7", () => ({ name: "Ada" }))).toEqual({ name: "Ada" });
+  await forgetUser("7");
+
+  expect([await old.get("7"), await getUser("7", () => "reloaded")]).toEqual([undefined, "reloaded"]);
+});
