@@ -36,6 +36,7 @@ import {
 import { isExpired, isPrepared } from "../store/entry.ts";
 import type { KeyObserver, RemovalCause, Store, StoredChange } from "../store/store.ts";
 import type { Feed, SubscriberQueues } from "./subscriber-queues.ts";
+import { effectsOf, withEffects } from "./write-effects.ts";
 
 export interface KeyChangesParts {
   readonly view: ClusterView;
@@ -64,13 +65,22 @@ export class KeyChanges implements KeyObserver {
     // value. A delete has no value, so use the value that it replaces.
     const visible = visibleOf(entry);
     const content = hasValue(visible) || before === undefined ? visible : visibleOf(before);
-    for (const type of types) this.#parts.feeds.push(feeds, itemOf(type, entry, content));
+    const old = before && visibleOf(before);
+    const live = old !== undefined && hasValue(old) && !isExpired(old, change.wallMs) ? old : undefined;
+    for (const type of types) {
+      const isNamed = type === "set" && feeds.some(({ plan }) => plan.type === "keyspace");
+      const effects = isNamed ? effectsOf(entry, live) : 0;
+      this.#parts.feeds.push(feeds, itemOf({ type, effects }, entry, content));
+    }
   }
 
   removed(slot: Slot, entry: Entry, cause: RemovalCause): void {
     const content = visibleOf(entry);
     if (hasValue(content))
-      this.#parts.feeds.push(this.#sourcedHere(slot, entry.key), itemOf(cause, entry, content));
+      this.#parts.feeds.push(
+        this.#sourcedHere(slot, entry.key),
+        itemOf({ type: cause, effects: 0 }, entry, content),
+      );
   }
 
   cleared(slot: Slot): void {
@@ -110,13 +120,17 @@ export class KeyChanges implements KeyObserver {
 
 /**
  * Builds the queue item for a key event. Its payload omits the value's data. It holds only what a Redis
- * keyspace notification needs: the collection type, and the full key if that was stored shortened.
+ * keyspace notification needs: the collection type, the write's effects, and a long key in full.
  */
-function itemOf(type: FeedItem["type"], { key, version }: Entry, content: Content): FeedItem {
+function itemOf(
+  { type, effects }: Pick<FeedItem, "type"> & { readonly effects: number },
+  { key, version }: Entry,
+  content: Content,
+): FeedItem {
   if (type === "gap") return GAP;
   const format = VALUE_FORMAT.msgpack;
   const kind = collectionKindOf(bareValue(content));
-  let payload = kind === undefined ? GAP.payload : packRecords(kind, []);
+  let payload = withEffects(kind === undefined ? GAP.payload : packRecords(kind, []), effects);
   if (isShortenedKey(key) && hasMetadata(content.format, content.value))
     payload = withMetadata(payload, format, {
       staleMs: 0,

@@ -52,7 +52,7 @@ test("PUBLISH counts the subscriptions on all nodes, also in a script", async ()
 test("SUBSCRIBE refuses the channel of an event that is never sent", async () => {
   const subscriber = await dial(0);
 
-  await expect(subscriber.subscribe("__keyevent@0__:hdel")).rejects.toThrow(/'hdel' is never sent/);
+  await expect(subscriber.subscribe("__keyevent@0__:incrby")).rejects.toThrow(/'incrby' is never sent/);
   expect(await subscriber.subscribe("__keyevent@0__:expired")).toBe(1);
 });
 

@@ -172,6 +172,7 @@ test("notifications name the database and the client's whole key", async () => {
       [12, "LONG", "set"],
       [12, "LONG", "del"],
       [12, "LONG", "set"],
+      [12, "LONG", "expire"],
       [12, "LONG", "expired"],
     ].flatMap(([db, key, event]) => [
       `__keyspace@${db}__:${key} ${event}`,
@@ -187,6 +188,34 @@ test("notifications report FLUSHDB as a del of each key in that database", async
   });
 
   expect(notifications).toEqual(["__keyevent@1__:del LONG"]);
+});
+
+test.each([
+  [3, ""],
+  [3_000, "sadd,"],
+])("notifications name what a command did to a collection of %i members", async (length, unsure) => {
+  const members = Array.from({ length }, (_, index) => `member${index}`).join(" ");
+  const steps = [
+    [`sadd k ${members}`, "sadd"],
+    ["srem k member0", "srem"],
+    ["expire k 900", `${unsure}expire`],
+    ["sadd k member0", "sadd"],
+    ["persist k", unsure ? "sadd" : "persist"],
+    ["multi,srem k member0,sadd k member_,expire k 900,exec", "sadd,expire"],
+    ["multi,expire k 800,expire other 1,exec", "expire"],
+    ["set k v ex 700", "set,expire"],
+    ["set k w keepttl", "set"],
+    ["del k", "del"],
+  ] as const;
+
+  const notifications = await notified("__keyspace@0__:k", async ({ redis, until }) => {
+    for (const [lines] of steps) await run(redis, ...lines.split(","));
+    await until("__keyspace@0__:k del");
+  });
+
+  expect(notifications.map((each) => each.split(" ")[1]).join()).toBe(
+    steps.map(([, events]) => events).join(),
+  );
 });
 
 test("notifications of collections have the event and the class of their type", async () => {
@@ -209,7 +238,7 @@ test("notifications of collections have the event and the class of their type", 
     "LONG zadd",
     "end hset",
     "h del",
-    "h hset",
+    "h hdel",
     "h hset",
     "s sadd",
     "z zadd",
