@@ -11,12 +11,16 @@ import {
   SpanStatusCode,
   trace,
 } from "@opentelemetry/api";
-import { ON_HIT, TRACED_CALLS, TRACED_COLLECTION_CALLS } from "../base/traced-calls.ts";
+import {
+  LOADING_CALLS,
+  LOOKUPS,
+  reportingHit,
+  TRACED_CALLS,
+  TRACED_COLLECTION_CALLS,
+} from "../base/traced-calls.ts";
 import type { Cache } from "../index.ts";
 
 const COLLECTIONS: ReadonlyMap<unknown, readonly string[]> = new Map(Object.entries(TRACED_COLLECTION_CALLS));
-/** Methods whose result is a hit or a miss. */
-const LOOKUPS: ReadonlySet<unknown> = new Set<keyof Cache>(["get", "getEntry", "take"]);
 
 /** Histogram buckets in seconds, from the semantic conventions. */
 const BUCKETS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
@@ -46,9 +50,14 @@ export function instrument(cache: Cache): Cache {
       const startedMs = performance.now();
       try {
         const bound = args.map(inThisSpan);
-        if (name.startsWith("getOrSet")) bound[1] = reportingHit(bound[1], attributes);
+        if (LOADING_CALLS.includes(name)) {
+          attributes["ringhold.hit"] = false;
+          bound[1] = reportingHit(bound[1], () => {
+            attributes["ringhold.hit"] = true;
+          });
+        }
         const result = await call(...bound);
-        if (LOOKUPS.has(name)) attributes["ringhold.hit"] = result !== undefined;
+        if (LOOKUPS.includes(name)) attributes["ringhold.hit"] = result !== undefined;
         return result;
       } catch (error) {
         const type = typeOf(error);
@@ -96,16 +105,6 @@ function histogramOf(provider: MeterProvider): Histogram {
 /** Binds a callback to the active span. A callback run from a socket event would otherwise lack the span. */
 function inThisSpan(argument: unknown): unknown {
   return typeof argument === "function" ? context.bind(context.active(), argument) : argument;
-}
-
-/** Returns a loader through which `getOrSet` reports a hit. The given one may serve other calls too. */
-function reportingHit(load: unknown, attributes: Attributes): unknown {
-  if (typeof load !== "function") return load;
-  attributes["ringhold.hit"] = false;
-  const onHit = (): void => {
-    attributes["ringhold.hit"] = true;
-  };
-  return Object.assign((...given: unknown[]): unknown => load(...given), { [ON_HIT]: onHit });
 }
 
 function typeOf(error: unknown): string {

@@ -1,6 +1,6 @@
-// Helpers for commands that contact a cluster: the connection flags, `--read` and `--write`.
+// Helpers for commands that contact a cluster: the connection flags, `--read`, `--write` and `--namespace`.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
 import { type ConnectionOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
@@ -22,6 +22,15 @@ export function withWriteMode(command: Command): Command {
 
 export function withReadMode(command: Command): Command {
   return command.addOption(option("--read <mode>", "read consistency level", { choices: READ_MODES }));
+}
+
+/** The flag has no variable, which could silently decide whose entries are deleted. */
+export function withNamespace(command: Command): Command {
+  return command.addOption(new Option("--namespace <name>", "within cache.namespace(name)"));
+}
+
+export interface NamespaceOptions extends ConnectionOptions {
+  readonly namespace?: string;
 }
 
 export interface WriteOptions extends ConnectionOptions {

@@ -9,7 +9,7 @@ import { wallMs } from "../../io/time/clock.ts";
 import { type ConnectionOptions, httpOptions, withCache } from "../connection.ts";
 import { describeError } from "../errors.ts";
 import { printResult } from "../output/output.ts";
-import { clientCommand } from "./client-command.ts";
+import { clientCommand, type NamespaceOptions, withNamespace } from "./client-command.ts";
 
 type Answered = { readonly id: string } & CopyState;
 type Replica = Answered | { readonly id: string; readonly error: string };
@@ -30,14 +30,17 @@ const SENTENCES: Readonly<Record<KeyState, (ago: string, left: string) => string
 };
 
 export function explainCommand(): Command {
-  return clientCommand("explain <key>", "say why a key misses, and print each replica's version").action(
-    explain,
-  );
+  const description = "say why a key misses, and print each replica's version";
+  return withNamespace(clientCommand("explain <key>", description)).action(explain);
 }
 
-function explain(key: string, options: ConnectionOptions): Promise<void> {
+function explain(given: string, options: NamespaceOptions): Promise<void> {
   return withCache(options, async (cache) => {
     const { decisiveCopyOf } = await import("../../core/read/key-state.ts");
+    const { namespacePrefix } = await import("../../client/calls/namespaces.ts");
+    const { namespace } = options;
+    const key =
+      namespace === undefined ? given : namespacePrefix(namespace, { prefix: "", namespace: "" }) + given;
     const { slot, replicas: ids } = cache.locate(key);
     const addresses = new Map(cache.topology().members.map(({ id, address }) => [id, address]));
     // The client's ring consists of its members.

@@ -10,8 +10,10 @@ import { namedCommand } from "../parse-command-signature.ts";
 import {
   changingCommand,
   clientCommand,
+  type NamespaceOptions,
   type ReadOptions,
   type WriteOptions,
+  withNamespace,
   withoutUndefined,
   withReadMode,
   withWriteMode,
@@ -172,13 +174,14 @@ function clear(options: ClearOptions): Promise<void> {
 /** A tag can cover as many entries as a prefix, so this chooses its cluster as strictly as `clear`. */
 function invalidateCommand(): Command {
   const command = namedCommand("invalidate <tag...>", "delete the entries that have any of these tags");
-  return withConnectionOptions(command, () => "clears").action(invalidate);
+  return withNamespace(withConnectionOptions(command, () => "clears")).action(invalidate);
 }
 
-function invalidate(tags: string[], options: ConnectionOptions): Promise<void> {
+function invalidate(tags: string[], options: NamespaceOptions): Promise<void> {
+  const { namespace } = options;
   return withCache(options, async (cache) => {
-    await cache.invalidateTags(tags);
-    printResult(options, { invalidated: true, tags }, "OK");
+    await (namespace === undefined ? cache : cache.namespace(namespace)).invalidateTags(tags);
+    printResult(options, { invalidated: true, tags, namespace }, "OK");
   });
 }
 

@@ -82,6 +82,19 @@ test("invalidate deletes the entries of all given tags, and no others", async ()
   expect((await run("invalidate", "z", "--json")).stdout).toBe('{"invalidated":true,"tags":["z"]}\n');
 });
 
+test("explain and invalidate act within one namespace, by its name or by its stored prefix", async () => {
+  for (const name of ["a:b", "other"]) await cache.namespace(name).set("k", 1, { tags: ["t"] });
+  const { key, tags } = await explain("k", "--namespace", "other");
+
+  await run("invalidate", "t", "--namespace", "a:b");
+
+  expect(await explain("k", "--namespace", "a:b")).toMatchObject({ state: "invalidated" });
+  expect(await explain(key)).toMatchObject({ key: "%ns/other:k", state: "present" });
+  await run("invalidate", ...tags);
+  expect(await cache.namespace("other").get("k")).toBeUndefined();
+  expect(await run("invalidate", "t", "--namespace", "")).toMatchObject({ code: 2 });
+});
+
 test.each(["explain", "invalidate"])("%s refuses an empty argument as a usage error", async (command) => {
   expect(await run(command, "")).toMatchObject({ code: 2, stdout: "" });
 });
