@@ -40,7 +40,7 @@ export function usableCapacity(members: readonly MemberMemory[]): UsableCapacity
 
 /** Describes a capacity for operators. */
 export function describeCapacity({ bytes, limitedBy, memoryShare }: UsableCapacity): string {
-  const unused = Math.round(100 * (1 - memoryShare));
+  const unused = Number((100 * (1 - memoryShare)).toFixed(0));
   const limit =
     unused < UNUSED_PERCENT_MIN ? "" : ` (${limitedBy} fills first, which wastes ${unused} % of the memory)`;
   return `capacity ${formatBytes(bytes)}${limit}`;
