@@ -5,13 +5,16 @@
 // - head frame: JSON, see {@link JournalHead}.
 // - rules frame: JSON with new invalidation rules, as in a snapshot.
 // - changes frame: records. Each has its kind (1 byte), the key's length (3), the slot (2), a version (8), an
-//   origin (4), and the key in UTF-8. No value is recorded.
+//   origin (4), and the key in UTF-8.
+// - slot frame, only after an operator's snapshot: one stored entry, as in a snapshot. A second entry is the
+//   first one's patch: it has the version of the patch's base, and the patch as its value.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
 import { isLock } from "../core/shared/entry-metadata.ts";
-import type { EntryVersion } from "../core/store/entry.ts";
+import { type EntryVersion, isPrepared, isRecordKey } from "../core/store/entry.ts";
 import type { InvalidationRules } from "../core/store/invalidation-table.ts";
+import type { Patch } from "../core/store/store.ts";
 import type { StoreJournal } from "../core/store/store-journal.ts";
 import { checkFormat, FRAME, FrameBuffer, isCount, NewerFormat, readJson } from "./snapshot-format.ts";
 
@@ -19,8 +22,17 @@ export const JOURNAL_FORMAT = 1;
 const MAGIC = Buffer.from("RINGJRNL\r\n\u001a\n", "latin1");
 
 /** Record kinds. A number is never reused. */
-export const CHANGE = { stored: 1, lockStored: 2, removed: 3, cleared: 4, dropped: 5 } as const;
+export const CHANGE = {
+  stored: 1,
+  lockStored: 2,
+  removed: 3,
+  cleared: 4,
+  dropped: 5,
+  valuesEnded: 6,
+} as const;
 const RECORD_HEADER_BYTES = 18;
+/** About what a slot frame takes beside its key and value. */
+const VALUE_FRAME_BYTES = 96;
 const BUFFER_BYTES = 64 * 1024;
 /** A frame ends at this size, so that a reader needs no large buffer. */
 const FRAME_BYTES_MAX = 32 * 1024;
@@ -70,10 +82,14 @@ export function* readChanges(payload: Buffer): Generator<JournalChange, void> {
     const version = payload.readDoubleLE(at + 6);
     const origin = payload.readUInt32LE(at + 14);
     at = keyAt + payload.readUIntLE(at + 1, 3);
-    checkFormat(kind >= CHANGE.stored && kind <= CHANGE.dropped);
+    checkFormat(kind >= CHANGE.stored && kind <= CHANGE.valuesEnded);
     checkFormat(at <= payload.length && slot < SLOT_COUNT && isCount(version));
     yield { kind, slot, version, origin, key: payload.toString("utf8", keyAt, at) };
   }
+}
+
+export function storedKindOf(entry: Entry): JournalChange["kind"] {
+  return isLock(entry) ? CHANGE.lockStored : CHANGE.stored;
 }
 
 /** Collects a store's changes as frames, until they are taken. */
@@ -83,6 +99,8 @@ export class JournalEncoder implements StoreJournal {
   readonly #records = Buffer.alloc(FRAME_BYTES_MAX + 96 * 1024);
   readonly #view = new DataView(this.#records.buffer);
   #at = 0;
+  /** How many more bytes may go to stored values. Beyond that, only their keys are recorded. */
+  valueBytesLeft = 0;
 
   get isEmpty(): boolean {
     return this.#at === 0 && this.#frames.length === 0;
@@ -94,8 +112,9 @@ export class JournalEncoder implements StoreJournal {
     return this.#frames.drain();
   }
 
-  stored(slot: Slot, entry: Entry): void {
-    this.#add(isLock(entry) ? CHANGE.lockStored : CHANGE.stored, slot, entry);
+  stored(slot: Slot, entry: Entry, patch?: Patch): void {
+    if (this.valueBytesLeft > 0 && this.#maybeAddValue(slot, entry, patch)) return;
+    this.#add(storedKindOf(entry), slot, entry);
   }
 
   removed(slot: Slot, key: string, { version, origin }: EntryVersion): void {
@@ -113,6 +132,26 @@ export class JournalEncoder implements StoreJournal {
   invalidated(rules: InvalidationRules): void {
     const { tags, prefixes, taggedVersion, checksums, retiredVersion } = rules;
     this.#frames.json(FRAME.rules, { tags, prefixes, taggedVersion, checksums, retiredVersion });
+  }
+
+  #maybeAddValue(slot: Slot, entry: Entry, patch: Patch | undefined): boolean {
+    const { key, value } = entry;
+    // A transaction in flight loses its keys, because its record may be lost with another node.
+    if (value === undefined || isPrepared(entry) || isRecordKey(key)) return false;
+    this.valueBytesLeft -= VALUE_FRAME_BYTES + key.length + value.length + (patch?.bytes.length ?? 0);
+    if (this.valueBytesLeft <= 0) {
+      this.#add(CHANGE.valuesEnded, slot, entry);
+      return false;
+    }
+    this.#endFrame();
+    this.#frames.beginSlot();
+    this.#frames.entry(entry);
+    if (patch !== undefined) {
+      const { version, origin } = patch.base;
+      this.#frames.entry({ ...entry, version, origin, key: "", value: patch.bytes });
+    }
+    this.#frames.endSlot({ slot, isLast: true, floor: 0, cleared: 0 });
+    return true;
   }
 
   #add(kind: number, slot: Slot, { key, version, origin }: Pick<Entry, "key" | "version" | "origin">): void {

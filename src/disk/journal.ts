@@ -2,6 +2,10 @@
 // (`journal-replay.ts`). Changes reach the operating system before any message that follows from them, and
 // the disk within a second.
 //
+// A backup is a copy of the folder after an operator's snapshot, and nothing tells it from the copy of a
+// folder whose node has crashed. The one must lose no entry, and the other must return no old value. So the
+// journal of such a snapshot also has the new values, and both load as they were when they were copied.
+//
 // Invariants:
 // 1. A snapshot's journals are the files whose stamp is at least its own. A new file begins with each
 //    snapshot and each start, so nothing is ever appended behind a torn frame.
@@ -20,6 +24,8 @@ import { fileIdentityOf } from "./journal-reader.ts";
 
 /** The most files that starts and failed snapshots may add to one snapshot. Beyond it, they are given up. */
 const FILES_MAX = 256;
+/** The share of a file that values may take. They alone never bring the next snapshot forward. */
+const VALUE_SHARE_MAX = 0.4;
 
 export interface JournalSetup {
   readonly folder: DataFolder;
@@ -55,7 +61,7 @@ export class Journal {
   /**
    * Continues in a new file. If that cannot be created, rejects and continues in the old one.
    *
-   * @param isBackup Whether copies of the folder are meant to restore the snapshot with this stamp whole.
+   * @param isBackup Whether an operator has asked for the snapshot with this stamp.
    */
   async begin(stamp: number, { isBackup = false } = {}): Promise<void> {
     await this.#limitEarlierFiles();
@@ -64,6 +70,7 @@ export class Journal {
     const previous = this.#file;
     this.#file = next;
     [this.#bytes, this.#syncedBytes] = [0, 0];
+    this.#encoder.valueBytesLeft = isBackup ? VALUE_SHARE_MAX * this.#setup.bytesMax : 0;
     this.#setRecording(true);
     await this.#closeFile(previous);
   }

@@ -106,7 +106,7 @@ export class SlotLoader {
 }
 
 /** Converts an encoded entry to an `Entry`. The value is not copied: it points into the read buffer. */
-function unpack(entry: PackedEntry): Entry {
+export function unpack(entry: PackedEntry): Entry {
   const { version, origin, expiresAt, format, opClient, opSeq, opAttempt } = entry;
   const { view, keyAt, keyBytes, valueAt, valueBytes } = entry;
   const bytes = Buffer.from(view.buffer, view.byteOffset, view.byteLength);

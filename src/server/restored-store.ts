@@ -9,7 +9,7 @@ import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
 import { folderError } from "../disk/data-folder.ts";
-import { replayJournal } from "../disk/journal-reader.ts";
+import { isBackupJournal, replayJournal } from "../disk/journal-reader.ts";
 import { JournalReplay } from "../disk/journal-replay.ts";
 import { memoryShortageError } from "../disk/memory-shortage.ts";
 import { DamagedSnapshot } from "../disk/snapshot-format.ts";
@@ -94,7 +94,7 @@ export class RestoredStore {
     if (journals.length > 0) await this.#replay(journals);
   }
 
-  /** Removes the entries that have changed since the snapshot. If that is unknown, it counts as outlived. */
+  /** Applies the changes since the snapshot. If they are unknown, it counts as outlived. */
   async #replay(journals: readonly string[]): Promise<void> {
     const { options, hashes, logger } = this.#setup;
     // As many tombstones as the node's own store keeps.
@@ -102,10 +102,12 @@ export class RestoredStore {
       bytesMax: Math.max(TOMBSTONE_BYTES_MIN, Math.floor(options.memoryBytes / 10)),
       tombstoneShare: 0.5,
     };
-    const replay = new JournalReplay(this.store, new SegmentStore(room, hashes));
+    const replay = new JournalReplay(this.store, new SegmentStore(room, hashes), this.warm.wallMs);
     let { stop } = this.warm;
     for (const file of journals) {
       try {
+        // Only the last file counts, because a restored backup goes on in a new one.
+        replay.isBackup = await isBackupJournal(file);
         await replayJournal(file, replay);
       } catch (error) {
         if (!(error instanceof DamagedSnapshot)) throw folderError(file, error);
@@ -118,7 +120,12 @@ export class RestoredStore {
       }
     }
     replay.forgetIntents(this.warm.preparedKeys ?? []);
-    logger.info({ changes: replay.changes }, "journal applied: keys changed since the snapshot are removed");
+    logger.info({ changes: replay.changes }, "journal applied");
+    if (replay.isBackup && replay.lacksValues)
+      logger.warn(
+        {},
+        "keys that changed after the backup's snapshot are absent: restore it without journal-*",
+      );
     this.warm = { ...this.warm, stop, crash: replay };
   }
 

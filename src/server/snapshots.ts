@@ -11,7 +11,6 @@ import { mayBeBackup, type StopKind } from "../core/shared/warm-start.ts";
 import type { SnapshotsStatus } from "../core/status.ts";
 import { DataFolder, folderError } from "../disk/data-folder.ts";
 import { Journal } from "../disk/journal.ts";
-import { isBackupJournal } from "../disk/journal-reader.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { readStopRecord, writeStopRecord } from "../disk/stop-record.ts";
 import { monotonicMs, readNow } from "../io/time/clock.ts";
@@ -342,18 +341,10 @@ async function openNewest(
   const stop = recorded === "clean" && !isNewest ? undefined : recorded;
   if (reader === undefined) return undefined;
   try {
-    const journals = stop === "clean" ? [] : await journalsToApply(folder, reader.file);
+    const journals = stop === "clean" ? [] : await folder.journalsOf(reader.file);
     return { reader, stop, journals, isOriginal: reader.head.folderId === folder.id };
   } catch (error) {
     await reader.close();
     throw error;
   }
-}
-
-/** A backup is restored whole, so the journals that were copied with it are deleted, the telling one last. */
-async function journalsToApply(folder: DataFolder, snapshot: string): Promise<readonly string[]> {
-  const files = await folder.journalsOf(snapshot);
-  if (files[0] === undefined || !(await isBackupJournal(files[0]))) return files;
-  for (const file of files.toReversed()) await rm(file);
-  return [];
 }

@@ -66,7 +66,7 @@ export class SnapshotRestoreState {
   #hasLostLocks = false;
   /** See {@link CrashChanges.tombstones}. Released when the restore ends. */
   #tombstones: Store | undefined;
-  /** After a crash: a 1 for each slot of which the snapshot or the journal knew anything. */
+  /** After a crash, but not for a backup: a 1 for each slot of which the snapshot or its journal knew. */
   readonly #wasHeld: Uint8Array | undefined;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
@@ -80,7 +80,7 @@ export class SnapshotRestoreState {
     const kept = warm && { ...warm, crash: undefined };
     this.#warm = kept && mayBeBackup(kept, { writer: id, address }) ? withoutAddresses(kept) : kept;
     this.#tombstones = warm?.crash?.tombstones;
-    this.#wasHeld = this.#tombstones && heldSlots([store, this.#tombstones]);
+    this.#wasHeld = warm?.crash?.isBackup === false ? heldSlots([store, warm.crash.tombstones]) : undefined;
     this.#hasJournaledLocks = warm?.crash?.hasLocks === true;
     this.preparedKeys = new Set(warm?.preparedKeys);
     this.#isKept = (warm?.clusterId ?? "") !== "";
@@ -129,7 +129,7 @@ export class SnapshotRestoreState {
     this.isUndecided = !this.#isSpare && areMembersAwaited && others.some((id) => !cluster.isUsable(id));
   }
 
-  /** `undefined` if other nodes went on, if the snapshot has no journal, and after the restore. */
+  /** `undefined` if other nodes went on, for a backup, without a journal, and after the restore. */
   get lastRun(): LastRun | undefined {
     if (this.stop === "clean") return "clean";
     return this.#isRestoring && this.stop === undefined && this.#wasHeld !== undefined
@@ -153,7 +153,7 @@ export class SnapshotRestoreState {
     tombstones.drop(slot);
     purges.loaded(slot);
     // A replica that stands in for an absent one has seen none of the slot's changes.
-    return this.#wasHeld?.[slot] === 1 || (slots.isWarming(slot) && !slots.isGained(slot));
+    return this.#wasHeld?.[slot] !== 0 || (slots.isWarming(slot) && !slots.isGained(slot));
   }
 
   /** The ID of the cluster that wrote the snapshot; "" without one. */

@@ -28,6 +28,8 @@ export interface CrashChanges {
   readonly tombstones: Store;
   /** Whether a lock was taken or renewed since the snapshot. */
   readonly hasLocks: boolean;
+  /** Whether the folder was copied after an operator's snapshot. One such copy restores a slot. */
+  readonly isBackup: boolean;
 }
 
 /** The cluster ID, ring, invalidations and open transactions recorded in a snapshot. */
@@ -44,7 +46,7 @@ export interface WarmStart {
   readonly preparedKeys?: readonly string[];
   /** How the node that wrote the snapshot stopped; `undefined` after a crash. */
   readonly stop?: StopKind | undefined;
-  /** Set after a crash, unless the snapshot is a backup or has no journal, as up to 0.10.0. */
+  /** Set after a crash, unless the snapshot has no journal, as up to 0.10.0. */
   readonly crash?: CrashChanges | undefined;
   /** Whether the entries are known not to come from a copy of the folder. @default false */
   readonly isOriginal?: boolean;

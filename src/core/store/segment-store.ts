@@ -356,7 +356,7 @@ export class SegmentStore implements Store {
     const result =
       patch === undefined ? this.#storeValue(arrival, options) : this.#storePatch(arrival, patch);
     if (result !== STORED) return result;
-    this.#journal?.stored(slot, entry);
+    this.#journal?.stored(slot, entry, patch);
     if (this.#watch.watches(slot)) this.#watch.changed(slot, entry);
     return result;
   }

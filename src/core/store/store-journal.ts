@@ -8,8 +8,11 @@ import type { InvalidationRules } from "./invalidation-table.ts";
 
 /** Is told of every change that can outdate a snapshot's entry. Must not call back into the store. */
 export interface StoreJournal {
-  /** A value or a tombstone was stored. Values that a slot's first copy adds may be left out. */
-  stored(slot: Slot, entry: Entry): void;
+  /**
+   * A value or a tombstone was stored. Values that a slot's first copy adds may be left out. With `patch`,
+   * the entry's value is only an outline.
+   */
+  stored(slot: Slot, entry: Entry, patch?: { readonly base: EntryVersion; readonly bytes: Uint8Array }): void;
   /** An entry was evicted or discarded. A later delete of its key would store nothing. */
   removed(slot: Slot, key: string, version: EntryVersion): void;
   cleared(slot: Slot, version: number): void;

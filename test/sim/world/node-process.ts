@@ -230,6 +230,8 @@ export class NodeProcess implements Endpoint {
       file && load(file, store, this.loop.now.wallMs, () => new SegmentStore(room, this.#env.hashes));
     const journal = file?.journal ?? { chunks: [], from: 0 };
     this.#journal = { encoder: new JournalEncoder(), chunks: journal.chunks };
+    // Some seeds journal values, as after an operator's snapshot, until that room is used up.
+    this.#journal.encoder.valueBytesLeft = this.#env.seed % 7 === 6 ? 2 ** 20 : 0;
     store.setJournal(this.#journal.encoder);
     if (file !== undefined)
       this.disk.splice(-1, 1, { ...file, journal, stop: file.stop === "clean" ? undefined : file.stop });

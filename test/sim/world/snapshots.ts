@@ -87,7 +87,7 @@ export function load(file: Snapshot, store: Store, loadedMs: number, newStore: (
     throw new Violation("a node loads its own snapshot", JSON.stringify(loader.shortage));
   const { preparedKeys } = loader;
   if (journal === undefined || stop === "clean") return { ...warm, stop, preparedKeys };
-  const crash = new JournalReplay(store, newStore());
+  const crash = new JournalReplay(store, newStore(), file.wallMs);
   for (const frame of framesOf(Buffer.concat(journal.chunks.slice(journal.from)))) crash.take(...frame);
   crash.forgetIntents(preparedKeys);
   return { ...warm, stop, preparedKeys, crash };

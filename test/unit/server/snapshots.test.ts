@@ -49,13 +49,26 @@ async function open(data: string, { isStarted = true, inheritedMs = 0 } = {}) {
   return { snapshots, store, warm, logger, crash, live, set };
 }
 
-/** A running node whose snapshot, which an operator asked for, has all of {@link KEYS}. */
-async function running() {
+/** A running node whose snapshot has all of {@link KEYS}. */
+async function running(occasion: "periodic" | "operator" = "periodic") {
   const data = join(await newFolder(), "data");
   const node = await open(data);
   for (const key of KEYS) node.set(key, 10);
+  if (occasion === "periodic") beforeSnapshot(() => {});
   await node.snapshots.write();
   return { data, ...node };
+}
+
+/** Makes the next snapshot a periodic one, and calls `change` once its journal has begun. */
+function beforeSnapshot(change: () => void): void {
+  const spy = vi.spyOn(Journal.prototype, "begin").mockImplementationOnce(async function (
+    this: Journal,
+    stamp,
+  ) {
+    spy.mockRestore();
+    await this.begin(stamp);
+    change();
+  });
 }
 
 function changeAllButOne({ store, set }: Awaited<ReturnType<typeof open>>): void {
@@ -116,15 +129,7 @@ test("open removes a write intent after a crash, because its transaction may hav
 
 test("open keeps an entry that changed while the snapshot was being written, if that has the change", async () => {
   const node = await running();
-  const { begin } = Journal.prototype;
-  const spy = vi.spyOn(Journal.prototype, "begin").mockImplementationOnce(async function (
-    this: Journal,
-    ...file
-  ) {
-    await begin.call(this, ...file);
-    node.set("set", 20);
-  });
-  onTestFinished(() => spy.mockRestore());
+  beforeSnapshot(() => node.set("set", 20));
   await node.snapshots.write();
   await node.crash();
 
@@ -180,6 +185,7 @@ test("open refuses a journal of a newer format", async () => {
 test("open applies both journals when it falls back to the previous snapshot", async () => {
   const node = await running();
   changeAllButOne(node);
+  beforeSnapshot(() => {});
   await node.snapshots.write();
   node.set("kept", 30);
   await node.crash();
@@ -188,29 +194,42 @@ test("open applies both journals when it falls back to the previous snapshot", a
   expect((await open(node.data)).live()).toEqual([]);
 });
 
-test("open loads a copy of an operator's snapshot whole, also where the original was deleted", async () => {
-  const node = await running();
+test("open loads the latest values from a copy of an operator's snapshot, and again after a crash", async () => {
+  const node = await running("operator");
   changeAllButOne(node);
   await node.crash();
   cpSync(node.data, `${node.data}.backup`, { recursive: true });
   rmSync(node.data, { recursive: true });
   cpSync(`${node.data}.backup`, node.data, { recursive: true });
 
-  const restored = await open(node.data);
-  expect([restored.live(), restored.warm.crash]).toEqual([KEYS, undefined]);
-  restored.set("set", 40);
-  await restored.crash();
+  for (const isBackup of [true, false]) {
+    const { live, store, warm, crash } = await open(node.data);
 
-  expect((await open(node.data)).live()).toEqual(KEYS.filter((key) => key !== "set"));
+    expect([live(), warm.crash?.isBackup]).toEqual([["kept", "set"], isBackup]);
+    expect(Buffer.from(store.peek(slotOfKey("set"), "set")!.value!).toString()).toBe("set@20");
+    await crash();
+  }
 });
 
-test("open applies the journal in a folder that was renamed", async () => {
-  const node = await running();
-  changeAllButOne(node);
+test("open warns of a backup's absent keys when their values did not fit the journal", async () => {
+  const node = await running("operator");
+  for (let version = 20; version < 220; version++)
+    node.set("set", version, { value: new Uint8Array(100_000) });
+  await node.crash();
+  cpSync(node.data, `${node.data}.backup`, { recursive: true });
+
+  const { live, logger } = await open(`${node.data}.backup`);
+
+  expect(live()).toEqual(KEYS.filter((key) => key !== "set"));
+  expect(logger.warn).toHaveBeenCalledWith({}, expect.stringContaining("without journal-*"));
+});
+
+test("open takes a folder that was renamed for no backup", async () => {
+  const node = await running("operator");
   await node.crash();
   renameSync(node.data, `${node.data}.moved`);
 
-  expect((await open(`${node.data}.moved`)).live()).toEqual(["kept"]);
+  expect((await open(`${node.data}.moved`)).warm.crash?.isBackup).toBe(false);
 });
 
 test("open loads whole a snapshot that 0.10.0 has added after a rollback, whatever the old journals say", async () => {
@@ -271,7 +290,6 @@ test("a journal that passes its limit is given up, until a snapshot that begins 
     .toEqual({ writtenTotal: 2, failuresTotal: 0 });
   node.set("set", 20);
   await node.crash();
-  // A periodic snapshot is no backup, so its journal applies in a copy too.
   cpSync(node.data, `${node.data}.copy`, { recursive: true });
   const { live, warm } = await open(`${node.data}.copy`);
   expect([live(), warm.stop]).toEqual([KEYS.filter((each) => each !== "set"), undefined]);

@@ -48,10 +48,12 @@ beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), "ringhold-backup-"));
   live = await startCluster("data");
   const { url } = live[0]!;
-  await setAll("backup");
+  await setAll("snapshot");
   expect(await ringhold(["snapshot", "--server", url], { env: { RINGHOLD_URL: url } })).toMatchObject({
     code: 0,
   });
+  // The application goes on writing while the operator copies.
+  await setAll("backup");
   cpSync(join(root, "data"), join(root, "backup"), { recursive: true });
   await setAll("today");
 });

@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -23,30 +23,45 @@ function snapshot(address: string): Promise<unknown> {
   return sendCommand(address, { command: "snapshot", timeoutMs: PATIENT.timeout });
 }
 
-test.each([1, 3])("get returns only unchanged entries after all of %i nodes were killed", async (nodes) => {
-  const cluster = await startCluster({ nodes, node: { memory: "16mb", data: newFolder() } });
-  onTestFinished(() => cluster.stop());
-  const cache = await cluster.connect(PATIENT);
-  const keys = ["kept", "deleted", "overwritten", "tagged"];
-  for (const key of keys) await cache.set(key, "old", { tags: [key], write: "all" });
-  for (const { address } of cache.topology().members) await snapshot(address);
-  const [first, ...others] = cluster.names;
-  // This node's journal knows nothing of the changes.
-  if (nodes > 1) await cluster.kill(first!);
-  await cache.lock("job", { lease: "5m" });
-  await cache.delete("deleted");
-  await cache.invalidateTags(["tagged"]);
-  await cache.set("overwritten", "new");
+test.each([
+  { nodes: 1, after: "a restart", changed: undefined },
+  { nodes: 3, after: "ringhold snapshot", changed: "new" },
+])(
+  "get returns no old value when $nodes nodes were killed after $after, and their folders were copied",
+  async ({ nodes, after, changed }) => {
+    const data = newFolder();
+    const cluster = await startCluster({ nodes, node: { memory: "16mb", data } });
+    onTestFinished(() => cluster.stop());
+    const cache = await cluster.connect(PATIENT);
+    const keys = ["kept", "deleted", "tagged", "overwritten"];
+    const [first, ...others] = cluster.names;
+    for (const key of keys) await cache.set(key, "old", { tags: [key], write: "all" });
+    // Replicas get an edit of so large a hash as a patch.
+    await cache.hash("hash").set({ edited: "old", large: "x".repeat(20_000) });
+    if (after === "a restart") await cluster.restart(first!);
+    else for (const { address } of cache.topology().members) await snapshot(address);
+    // This node's journal knows nothing of the changes.
+    if (nodes > 1) await cluster.kill(first!);
+    await cache.lock("job", { lease: "5m" });
+    await cache.delete("deleted");
+    await cache.invalidateTags(["tagged"]);
+    await cache.set("overwritten", "new");
+    await cache.hash("hash").set("edited", "new");
 
-  await Promise.all((nodes > 1 ? others : cluster.names).map((name) => cluster.kill(name)));
-  await Promise.all(cluster.names.map((name) => cluster.restart(name)));
+    await Promise.all((nodes > 1 ? others : cluster.names).map((name) => cluster.kill(name)));
+    const moved = join(newFolder(), "moved");
+    renameSync(data, moved);
+    cpSync(moved, data, { recursive: true });
+    await Promise.all(cluster.names.map((name) => cluster.restart(name)));
 
-  const restarted = await cluster.connect(PATIENT);
-  expect(await restarted.getMany(keys)).toEqual(["old", undefined, undefined, undefined]);
-  await expect(restarted.lock("job", { lease: "5m", wait: 0 })).rejects.toMatchObject({
-    code: "ERR_NO_QUORUM",
-  });
-});
+    const restarted = await cluster.connect(PATIENT);
+    expect(await restarted.getMany(keys)).toEqual(["old", undefined, undefined, changed]);
+    expect(await restarted.hash("hash").get("edited")).toBe(changed);
+    await expect(restarted.lock("job", { lease: "5m", wait: 0 })).rejects.toMatchObject({
+      code: expect.stringMatching(/^ERR_(NO_QUORUM|LOCKED)$/),
+    });
+  },
+);
 
 test("get returns no old value after a crash if the disk had refused the journal", {
   tags: "posix",
