@@ -191,6 +191,50 @@ test.each([
   },
 );
 
+const STEPS = [
+  "return redis.call('incr', KEYS[1])",
+  "redis.call('hset', KEYS[1], ARGV[1], 1) return redis.call('hgetall', KEYS[1])",
+  "redis.call('set', KEYS[1], ARGV[1]) return redis.call('pttl', KEYS[1])",
+  "return { redis.call('pexpire', KEYS[1], ARGV[1]), redis.call('exists', KEYS[1]) }",
+  "return redis.call('del', KEYS[1])",
+  "redis.call('del', KEYS[1]) error('undone')",
+  "return redis.call('append', KEYS[1], string.rep('v', ARGV[1] * 5000))",
+  "#!lua flags=no-writes\nreturn redis.call('type', KEYS[1])",
+  "redis.call('incr', 'undeclared') return redis.call('type', KEYS[1])",
+];
+
+describe.each([
+  ["default", false],
+  ["unordered", true],
+])("In the %s mode, pipelined scripts", (_, isUnordered) => {
+  test("on one key share their commit", async () => {
+    const { port, ms } = await timePipeline(isUnordered, () => [["eval", COUNT, "1", "k"]], 60);
+
+    expect({ writes: port.keyspace.rounds.writes, runs: port.scriptRuns }).toEqual({ writes: 3, runs: 60 });
+    expect(ms).toBeLessThan(15);
+  });
+
+  test("get the replies of single commands", async () => {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+      const chance = new Prng(seed);
+      const steps = STEPS.slice(0, 3 + (seed % 7));
+      const commands = Array.from({ length: 60 }, () => {
+        const key = chance.chance(0.9) ? "{t}a" : "{t}b";
+        if (chance.chance(0.05)) return ["set", key, "5"];
+        return ["eval", chance.pick(steps)!, "1", key, String(chance.below(4))];
+      });
+      const [pipelined, single] = [1, 2].map(
+        () => new SimulatedConnections(chance, { isUnordered, delay: () => chance.float() }),
+      );
+      const redis = single!.connect();
+      let expected = "";
+      for (const command of commands) expected += await single!.finish(send(redis, command));
+
+      expect(await pipelined!.finish(send(pipelined!.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
+    }
+  });
+});
+
 test.each([
   ["in the default mode", false, (index: number) => [["incr", `k${index}`]], true],
   ["in the unordered mode, if it writes one key", true, () => [["incr", "k"]], true],
@@ -213,6 +257,7 @@ test.each([
   ["GETs", false, ["get", "large"]],
   ["MGETs", false, ["mget", "large", "small"]],
   ["scripts", true, ["eval", "return redis.call('get', KEYS[1])", "1", "large"]],
+  ["ordered scripts", false, ["eval", "return redis.call('get', KEYS[1])", "1", "large"]],
 ])(
   "Hundreds of waiting %s of one large value stop while the client does not read",
   async (_, isUnordered, command) => {

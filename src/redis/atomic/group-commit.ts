@@ -143,12 +143,12 @@ class GroupCommit {
   /** Runs queued jobs in order on one shared view of the keys, up to the batch's size and time limits. */
   async #run(view: KeyView, { services }: Context): Promise<readonly unknown[]> {
     // Take only the jobs queued so far. A job that arrives later must not see values read before it arrived.
-    const jobs = this.#jobs.slice(0, this.#batchMax);
+    const jobs = this.#jobs.slice(0, this.#batchMax).map(({ atomic }) => atomic);
     const results: unknown[] = [];
     let endMs = Number.POSITIVE_INFINITY;
-    for (const { atomic } of jobs) {
+    for (const atomic of jobs) {
       this.#count = results.length + 1;
-      results.push(await atomic.run(view, { ...atomic.context, services }));
+      results.push(await atomic.run(view, { ...atomic.context, services }, jobs.slice(this.#count)));
       if (view.failure !== undefined || jobs.length === 1) break;
       endMs = Math.min(endMs, monotonicMs() + BATCH_MS_MAX);
       if (monotonicMs() > endMs) break;

@@ -46,6 +46,10 @@ export class ScriptInputs {
     this.#context = context;
   }
 
+  get valueBytes(): number {
+    return this.#valueBytes;
+  }
+
   /** Starts an attempt. What an earlier one knew of a large group is kept: it may have deleted the keys. */
   begin(view: KeyView): Promise<ErrorReply | undefined> {
     this.entries.clear();

@@ -38,6 +38,7 @@ import { HoldUpMeter } from "../order/hold-up-meter.ts";
 import { LookupSequence } from "../pipelining/lookup-sequence.ts";
 import { type BatchPolicy, OrderedWrites } from "../pipelining/ordered-writes.ts";
 import { ReplyBudget } from "../pipelining/reply-budget.ts";
+import { findSeries, noteEnd } from "../pipelining/script-series.ts";
 import { SharedLookups } from "../pipelining/shared-lookups.ts";
 import { findBatch, startBatch } from "../pipelining/write-batching.ts";
 import { maybeCoalesce } from "../pipelining/write-coalescing.ts";
@@ -262,6 +263,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
     }
     // Without a ticket, the call has ended within `#admit`, which takes care of the reply.
     if (call.ticket === undefined) return;
+    const step = call.ticket.command as Step;
+    if (step.claim.series !== undefined) noteEnd(step, this.#order.followersOf(call.ticket));
     this.#order.leave(call.ticket);
     // A lookup has been charged for its values already.
     if (call.heldBytes === 0) this.#budget.charge(call, bytesOf(call.reply!));
@@ -356,12 +359,14 @@ export class Connection implements SessionOutput, CallListener, Checked {
     return true;
   }
 
-  /** Lets the plain writes that wait in one lane share their rounds. */
+  /** Lets the plain writes or the scripts that wait in one lane share their rounds. */
   #groupWrites(first: Step): void {
     const ticket = first.call.ticket!; // it has entered
     maybeCoalesce(first, this.#order.followersOf(ticket), this.#context);
     const batch = findBatch(first, this.#order.followersOf(ticket));
     if (batch !== undefined) startBatch(batch, this.#newOrderedWrites(), this.#context);
+    const series = findSeries(first, this.#order.followersOf(ticket));
+    if (series !== undefined) startBatch(series, this.#keyspace, this.#context);
   }
 
   #newOrderedWrites(): OrderedWrites {

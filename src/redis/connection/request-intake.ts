@@ -17,7 +17,7 @@ import {
 } from "../order/command-claims.ts";
 import type { Claim } from "../order/command-order.ts";
 import { isPlainWrite } from "../pipelining/ordered-writes.ts";
-import type { Runnable } from "../pipelining/write-coalescing.ts";
+import type { SeriesStep } from "../pipelining/script-series.ts";
 import { type CommandSpec, fitsArity, isOnData } from "../protocol/command-table.ts";
 import { inNoDatabase, NOT_AN_INTEGER, selectError, unknownCommand, wrongArity } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
@@ -34,9 +34,7 @@ const NO_AUTH = new ErrorReply("NOAUTH Authentication required.");
 const LOADING = new ErrorReply("LOADING Ringhold is joining its cluster");
 
 /** A parsed request. Its call has already ended if the request was refused or only queued. */
-export interface Step extends Runnable {
-  readonly claim: Claim;
-}
+export type Step = SeriesStep;
 
 export interface IntakePorts {
   readonly services: Services;

@@ -4,15 +4,16 @@
 //   lookup, such as GET                      shares its keys' lanes     shares its hash tags' lanes
 //   other read of keys                       holds its keys' lanes      holds its hash tags' lanes
 //   write of keys                            alone, or a plain write    holds its hash tags' lanes
-//   script or EXEC that names all its keys   alone                      holds its hash tags' lanes
+//   script that names all its keys           alone, or in a series      holds its hash tags' lanes
+//   EXEC that names all its keys             alone                      holds its hash tags' lanes
 //   PUBLISH                                  overlaps with PUBLISH      overlaps with PUBLISH
 //   anything else, such as PING or WATCH     alone                      alone
 //
 // A key without a hash tag is its own tag. Lanes ignore databases, because MOVE and COPY cross them.
 
 import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
-import type { Request } from "../protocol/request.ts";
-import type { ScriptCache } from "../scripts/script-cache.ts";
+import type { Script, ScriptCache } from "../scripts/script-cache.ts";
+import { isQueuedByKeys } from "../scripts/script-scope.ts";
 import type { Queued, QueuedTransaction } from "../session/session.ts";
 import type { Claim } from "./command-order.ts";
 
@@ -37,8 +38,21 @@ export function commandClaim(command: Queued, isLookup: boolean, rules: ClaimRul
   const { spec } = command;
   if (spec.name === "multi") return NO_KEYS;
   if (spec.name === "publish" || spec.name === "spublish") return MESSAGE;
-  if (!rules.isUnordered && (!spec.isReadOnly || isScript(spec))) return ALONE;
+  if (isScript(spec)) return scriptClaim(command, rules);
+  if (!rules.isUnordered && !spec.isReadOnly) return ALONE;
   return claimOfKeys(keysOf(command, rules), isLookup, rules);
+}
+
+function scriptClaim(command: Queued, rules: ClaimRules): Claim {
+  const script = scriptOf(command, rules);
+  const keys = keysOf(command, rules, script);
+  if (script === undefined || keys.length === 0) return ALONE;
+  const series = isQueuedByKeys(command.spec, script, keys.length) ? JSON.stringify(keys) : undefined;
+  if (!rules.isUnordered)
+    return series === undefined ? ALONE : { kind: "orderedScript", names: [series], isShared: false, series };
+  const claim = claimOfKeys(keys, false, rules);
+  // In a second lane, another command could lie between two scripts.
+  return series === undefined || new Set(keys.map(hashTagOf)).size > 1 ? claim : { ...claim, series };
 }
 
 export function transactionClaim(
@@ -57,11 +71,12 @@ function claimOfKeys(keys: readonly string[], isShared: boolean, { isUnordered }
 }
 
 /** All keys that the command can touch, as Latin-1 text. Empty if they are unknown or too many. */
-function keysOf({ spec, request }: Queued, { scripts }: ClaimRules): readonly string[] {
+function keysOf(command: Queued, rules: ClaimRules, script = scriptOf(command, rules)): readonly string[] {
+  const { spec, request } = command;
   if (spec.hasOneKey) return [request.firstKeyText];
   const indexes = spec.name === "watch" ? [] : keyIndexes(spec, request);
   if (indexes.length === 0 || indexes.length > CLAIMED_KEYS_MAX) return [];
-  if (isScript(spec) && !isConfined(spec, request, scripts)) return [];
+  if (isScript(spec) && (script === undefined || !rules.scripts.isConfined(script))) return [];
   return indexes.map((index) => request.text(index));
 }
 
@@ -70,9 +85,9 @@ function isScript({ group }: CommandSpec): boolean {
 }
 
 /** Caches the source of an EVAL now, because a later EVALSHA on other keys may start first. */
-function isConfined({ name }: CommandSpec, request: Request, scripts: ClaimRules["scripts"]): boolean {
-  const script = name.startsWith("evalsha") ? scripts.find(request.text(1)) : scripts.add(request.at(1));
-  return script !== undefined && scripts.isConfined(script);
+function scriptOf({ spec, request }: Queued, { scripts }: ClaimRules): Script | undefined {
+  if (!spec.name.startsWith("eval")) return undefined;
+  return spec.name.startsWith("evalsha") ? scripts.find(request.text(1)) : scripts.add(request.at(1));
 }
 
 function hashTagOf(key: string): string {

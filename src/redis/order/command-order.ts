@@ -5,22 +5,28 @@
 // order sent, so no two commands can wait for each other.
 //
 // Invariants:
-// 1. A command that runs `alone` overlaps with no other. Plain writes overlap only with plain writes, and
-//    messages with messages.
+// 1. A command that runs `alone` overlaps with no other. Plain writes overlap only with plain writes,
+//    messages with messages, and an ordered script with those of its series.
 // 2. Two commands with a common lane overlap only if both share it, and no other command lies between them.
 // 3. Commands that share a lane start in the order sent, which `pipelining/shared-lookups.ts` keeps.
 // 4. A command that waits for a lane does not delay commands in other lanes.
 
 import { assert } from "../../base/assert.ts";
 
-export type Claim =
+export type Claim = {
+  /** For a script that may start with earlier ones (`pipelining/script-series.ts`): their common keys. */
+  readonly series?: string;
+} & (
   | { readonly kind: "alone" }
   /** The command queues in `pipelining/ordered-writes.ts`, which keeps the order. */
   | { readonly kind: "plainWrite" }
   /** The command sends a message as it starts, and then only waits for the number of receivers. */
   | { readonly kind: "message" }
+  /** The command holds the lane of its series. */
+  | { readonly kind: "orderedScript"; readonly names: readonly [string]; readonly isShared: false }
   /** `names` has no repeats. */
-  | { readonly kind: "lanes"; readonly names: readonly string[]; readonly isShared: boolean };
+  | { readonly kind: "lanes"; readonly names: readonly string[]; readonly isShared: boolean }
+);
 
 /** A command's place in the order, from {@link CommandOrder.enter} until {@link CommandOrder.leave}. */
 export interface Ticket<Command> {
@@ -63,8 +69,10 @@ export class CommandOrder<Command> {
   }
 
   /** Whether a command may enter now (invariant 1). If not, no later command may enter before it. */
-  admits({ kind }: Claim): boolean {
-    return this.#kind === undefined || (kind === this.#kind && kind !== "alone");
+  admits(claim: Claim): boolean {
+    if (this.#kind === undefined) return true;
+    if (claim.kind !== this.#kind || claim.kind === "alone") return false;
+    return claim.kind !== "orderedScript" || this.#lanes.has(claim.names[0]);
   }
 
   /** Adds a command. It may start at once if it has no `blockers`, and else when `takeReady` returns it. */
@@ -73,7 +81,7 @@ export class CommandOrder<Command> {
     this.#kind = claim.kind;
     this.#count++;
     const ticket: Ticket<Command> = { command, groups: [], blockers: 0 };
-    if (claim.kind !== "lanes") return ticket;
+    if (claim.kind !== "lanes" && claim.kind !== "orderedScript") return ticket;
     for (const name of claim.names) {
       const group = this.#groupFor(name, claim.isShared);
       group.count++;

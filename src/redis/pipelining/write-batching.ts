@@ -5,7 +5,8 @@ import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { Call } from "../calls/command-call.ts";
 import type { Context } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
-import { BATCH_MIN, isPlainWrite, type OrderedWrites } from "./ordered-writes.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import { BATCH_MIN, isPlainWrite } from "./ordered-writes.ts";
 import type { Runnable } from "./write-coalescing.ts";
 
 /** A batch also replicates the old values. With larger requests, that costs more than it saves in rounds. */
@@ -31,12 +32,13 @@ function isSmallWrite({ spec, request }: Call): boolean {
   return isPlainWrite(spec, request) && request.bytes <= REQUEST_BYTES_MAX;
 }
 
-/** Queues the batch in `writes`. Its commands keep their places in the lane, where they only reply. */
-export function startBatch(batch: readonly Runnable[], writes: OrderedWrites, context: Context): void {
+/** Starts the batch on `keyspace`. Its commands keep their places in the lane, where they only reply. */
+export function startBatch(batch: readonly Runnable[], keyspace: Keyspace, context: Context): void {
   for (const step of batch) {
     const { call, handler } = step;
-    const early = new Call(call.spec, call.request, writes, {
-      callDone: ({ reply }) => {
+    const early = new Call(call.spec, call.request, keyspace, {
+      callDone: ({ reply, valueBytes }) => {
+        call.valueBytes = valueBytes;
         if (call.startMs !== undefined) call.done(reply!); // `early` has ended
       },
     });

@@ -24,6 +24,7 @@ import { type Logged, PROGRESS, type ScriptJob, type ScriptResult } from "../scr
 import { errorTable } from "./conversions.ts";
 import { RedisCallExecutor } from "./redis-call-executor.ts";
 import { BOOT } from "./sandbox.ts";
+import { ScriptChain } from "./script-chain.ts";
 
 /** A Lua VM whose memory has grown beyond this is replaced, because WebAssembly memory never shrinks. */
 const VM_BYTES_MAX = 32 * 1024 * 1024;
@@ -46,6 +47,7 @@ export class WorkerJobHandler {
   #messages: Logged["messages"][number][] = [];
   #dropped = 0;
   readonly #progress: Int32Array;
+  readonly #chain = new ScriptChain();
   /** Shared by all runs, which saves each the allocation of a buffer. */
   readonly #writer = new ReplyWriter();
 
@@ -57,7 +59,7 @@ export class WorkerJobHandler {
   take(job: ScriptJob): ScriptResult {
     Atomics.store(this.#progress, PROGRESS.size, 0);
     Atomics.store(this.#progress, PROGRESS.jobId, job.id);
-    const result = this.#execute(job);
+    const result = this.#chain.run(job, (linked) => this.#execute(linked));
     this.#run = undefined;
     if (this.#messages.length === 0) return result;
     const logged = { messages: this.#messages, dropped: this.#dropped };

@@ -5,7 +5,8 @@
 // left through which the script could reach `redis.call` or change a key's name, the phrases are its only
 // commands. Every other script counts as unconfined, which costs only concurrency.
 
-import { COMMANDS } from "../protocol/command-table.ts";
+import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
+import { COMMANDS, type CommandSpec } from "../protocol/command-table.ts";
 
 /** A longer script is not examined, so that it cannot stall the node. */
 const SOURCE_BYTES_MAX = 16 * 1024;
@@ -47,6 +48,15 @@ export function isConfinedToKeys(source: string): boolean {
     .replace(HARMLESS, ";");
   const guarded = new Set([...GUARDED_NAMES, ...aliases]);
   return !rest.split(" ").some((token) => guarded.has(token));
+}
+
+/** Whether the script waits for earlier ones with the same keys, and can share their commit. */
+export function isQueuedByKeys(
+  { name }: CommandSpec,
+  { source }: { readonly source: string },
+  keyCount: number,
+): boolean {
+  return !name.endsWith("_ro") && !/^#!.*no-writes/.test(source) && keyCount <= TRANSACTION_KEYS_MAX;
 }
 
 /** The source without comments. A string keeps its text only if that is one word. */

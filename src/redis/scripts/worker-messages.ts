@@ -22,6 +22,17 @@ export interface ScriptJob {
   readonly source: string;
   /** The inputs of the run; `undefined` to compile the script without running it. */
   readonly run: ScriptRun | undefined;
+  /** Its place in a chain. Only the first job of one has entries. */
+  readonly link?: { readonly id: number; readonly index: number };
+}
+
+/** Each result of a chain carries the written values, and all of them are held at once. */
+export const CHAINED_BYTES_MAX = 32 * 1024;
+
+export function mayChain(entries: ScriptRun["entries"]): boolean {
+  let bytes = 0;
+  for (const { value } of entries.values()) bytes += value.length;
+  return bytes <= CHAINED_BYTES_MAX;
 }
 
 export interface ScriptRun {

@@ -131,7 +131,9 @@ export class SimulatedConnections {
     this.keyspace = new DelayedKeyspace(later);
     const run = (job: ScriptJob) => {
       this.scriptRuns++;
-      return new Promise((resolve) => later(() => resolve(lua.take(job))));
+      // A chain travels to the thread and back in one message.
+      const result = job.link === undefined ? undefined : lua.take(job);
+      return new Promise((resolve) => later(() => resolve(result ?? lua.take(job))));
     };
     const nothing = () => {};
     const services = {
