@@ -55,7 +55,7 @@ export class Ticket<Call> implements Subject {
   followsWanted = false;
   /** Whether no earlier ticket of its key conflicts with it. */
   hasTurn = false;
-  /** Its neighbours among the tickets of its key, and among all tickets. */
+  /** Its neighbours among the tickets of its key, and among all tickets other than removals. */
   before: Ticket<Call> | undefined;
   after: Ticket<Call> | undefined;
   older: Ticket<Call> | undefined;
@@ -79,6 +79,8 @@ export class CallOrder<Call> {
   readonly #lastOfKey = new Map<string, Ticket<Call>>();
   /** The tickets of `invalidate` and `clear`, oldest first. */
   readonly #removals = new Set<Ticket<Call>>();
+  /** The removals for which an overwrite waits. */
+  readonly #awaited = new Set<Ticket<Call>>();
   readonly #ready: Ticket<Call>[] = [];
   #readyIndex = 0;
   #newest: Ticket<Call> | undefined;
@@ -94,8 +96,10 @@ export class CallOrder<Call> {
   enter(ticket: Ticket<Call>): void {
     ticket.number = ++this.#number;
     ticket.older = this.#newest;
-    if (this.#newest !== undefined) this.#newest.newer = ticket;
-    this.#newest = ticket;
+    if (!isRemoval(ticket)) {
+      if (this.#newest !== undefined) this.#newest.newer = ticket;
+      this.#newest = ticket;
+    }
     if (isOnKey(ticket)) {
       const before = this.#lastOfKey.get(ticket.key);
       this.#lastOfKey.set(ticket.key, ticket);
@@ -109,7 +113,7 @@ export class CallOrder<Call> {
   }
 
   #addRemoval(removal: Ticket<Call>): void {
-    for (const { waiters } of this.#removals) {
+    for (const { waiters } of this.#awaited) {
       for (const waiter of waiters ?? NONE) {
         const isUnread = waiter.number !== 0 && waiter.access === "overwrite" && waiter.after === undefined;
         if (!isUnread || waiter.isSuperseded || !concerns(removal, waiter, NONE)) continue;
@@ -120,7 +124,7 @@ export class CallOrder<Call> {
     this.#removals.add(removal);
   }
 
-  /** Lets the call start as soon as the order allows. */
+  /** Lets the call start as soon as the order allows. A removal must be wanted as soon as it has entered. */
   want(ticket: Ticket<Call>): void {
     this.#want(ticket);
     if (ticket.hasTurn) return;
@@ -153,17 +157,19 @@ export class CallOrder<Call> {
     if (ticket.number === 0) return;
     ticket.number = 0;
     const { older, newer, waiters } = ticket;
-    if (older !== undefined) older.newer = newer;
-    if (newer === undefined) this.#newest = older;
-    else newer.older = older;
-    if (isOnKey(ticket)) this.#leaveKey(ticket);
-    else if (ticket.access !== "none") {
-      this.#rangeCount--;
+    if (isRemoval(ticket)) {
       this.#removals.delete(ticket);
+      this.#awaited.delete(ticket);
+    } else {
+      if (older !== undefined) older.newer = newer;
+      if (newer === undefined) this.#newest = older;
+      else newer.older = older;
     }
+    if (isOnKey(ticket)) this.#leaveKey(ticket);
+    else if (ticket.access !== "none") this.#rangeCount--;
     // A bulk call keeps its ended tickets, which would keep all their neighbours.
     ticket.older = ticket.newer = ticket.before = ticket.after = ticket.waiters = undefined;
-    if (waiters !== undefined) for (const waiter of waiters) this.#offer(waiter, older);
+    for (const waiter of waiters ?? NONE) this.#offer(waiter, isRemoval(ticket) ? waiter.older : older);
   }
 
   #leaveKey({ key, before, after }: Ticket<Call>): void {
@@ -181,9 +187,10 @@ export class CallOrder<Call> {
   /** @param from For a call on many keys: the newest earlier ticket that has not been compared with it. */
   #offer(ticket: Ticket<Call>, from: Ticket<Call> | undefined): void {
     if (ticket.number === 0 || ticket.isSuperseded) return;
-    const blocker = isOnKey(ticket) ? this.#removalOf(ticket, NONE) : conflictOf(ticket, from);
+    const blocker = this.#removalOf(ticket, NONE) ?? (isOnKey(ticket) ? undefined : conflictOf(ticket, from));
     if (blocker === undefined) this.#ready.push(ticket);
     else waitFor(blocker, ticket);
+    if (blocker !== undefined && ticket.access === "overwrite") this.#awaited.add(blocker);
   }
 
   /** The earlier invalidations that may concern a call that starts now, depending on its entry's tags. */
@@ -227,10 +234,10 @@ export class CallOrder<Call> {
   }
 
   #removalOf(call: Subject & { readonly number: number }, entryTags: EntryTags): Ticket<Call> | undefined {
-    if (this.#removals.size === 0) return undefined;
+    if (this.#removals.size === 0 || isRemoval(call) || call.access === "none") return undefined;
     for (const removal of this.#removals) {
       if (removal.number > call.number) break;
-      if (concerns(removal, call, entryTags)) return removal;
+      if (call.access === "list" || concerns(removal, call, entryTags)) return removal;
     }
     return undefined;
   }
@@ -242,10 +249,11 @@ export type EntryTags = readonly number[] | undefined;
 /** Whether the call changes the key's entry, if that has these tags. */
 export function mayChange(call: Subject, { key, tags }: Omit<Subject, "access">): boolean {
   if (isOnKey(call)) return call.key === key && call.access !== "read";
-  return (
-    (call.access === "invalidate" || call.access === "clear") &&
-    concerns(call, { access: "overwrite", key, tags }, NONE)
-  );
+  return isRemoval(call) && concerns(call, { access: "overwrite", key, tags }, NONE);
+}
+
+function isRemoval({ access }: Subject): boolean {
+  return access === "invalidate" || access === "clear";
 }
 
 function isOnKey({ access }: Subject): boolean {
@@ -270,8 +278,7 @@ function conflictOf<Call>(range: Subject, from: Ticket<Call> | undefined): Ticke
   if (range.access === "none") return undefined;
   for (let each = from; each !== undefined; each = each.older) {
     if (range.access === "invalidate" && !each.holdsInvalidations) continue;
-    const isRemoval = each.access === "invalidate" || each.access === "clear";
-    if (isOnKey(each) ? concerns(range, each, undefined) : isRemoval && range.access === "list") return each;
+    if (isOnKey(each) && concerns(range, each, undefined)) return each;
   }
   return undefined;
 }
