@@ -1,7 +1,8 @@
 // The order of one client's calls, through the whole SDK on virtual time.
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { Cache } from "../../../src/client/cache.ts";
+import { ClientDriver } from "../../../src/client/driver/client-driver.ts";
 import { budget } from "../../support/budget.ts";
 import { runProgram } from "../../support/call-order-model.ts";
 import { advance } from "../virtual/runtime.ts";
@@ -187,6 +188,19 @@ test("a call that waits for an earlier one fails as not applied at its own deadl
   });
 
   expect(ms).toBeLessThan(220);
+});
+
+test("invalidateTags calls of one turn share their requests, and each removes its entries", async () => {
+  const { own, other } = await startScene();
+  const keys = times(64, (n) => `k${n}`);
+  await own((cache) => Promise.all([...keys, "kept"].map((key) => cache.set(key, 1, { tags: [key] }))));
+  const call = vi.spyOn(ClientDriver.prototype, "call");
+
+  await own((cache) => Promise.all(keys.map((key) => cache.invalidateTags(key))));
+
+  expect(call).toHaveBeenCalledTimes(2);
+  call.mockRestore();
+  expect(await other((cache) => cache.getMany([...keys, "kept"]))).toEqual([...keys.map(() => undefined), 1]);
 });
 
 test("an aborted call that waits is not applied, and the next one runs", async () => {
