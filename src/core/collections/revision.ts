@@ -3,6 +3,7 @@
 // In the edit, `by` is the expected version, and `ttlMs` is when the result turns stale, or 0 for never.
 
 import { type CollectionEdit, type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
+import type { Collection } from "./collection.ts";
 import {
   type CollectionKind,
   collectionKindOf,
@@ -49,6 +50,33 @@ export function revisionOfMembers(
   entry: Pick<Entry, "version" | "expiresAt">,
 ): CollectionEdit {
   return revisionWith(kind, [...stepOf(kind, "remove", removed), ...stepOf(kind, "put", put)], entry);
+}
+
+interface ChangedPart {
+  /** Some members of a collection. Of a list, the elements at one end, which can only be removed. */
+  readonly before: Collection;
+  /** What replaces them; `undefined` for nothing. */
+  readonly after: Collection | undefined;
+  readonly isFromEnd: boolean;
+}
+
+/** Returns the edit that changes a part of the collection, if that has the version. */
+export function revisionOfPart(
+  { before, after, isFromEnd }: ChangedPart,
+  entry: Pick<Entry, "version" | "expiresAt">,
+): CollectionEdit {
+  const { kind } = before;
+  if (kind === "list") {
+    const kept = byRanks(before.size - (after?.size ?? 0), -1, isFromEnd);
+    return revisionWith(kind, [["keepRange", packSelection(kind, kept, 0)]], entry);
+  }
+  const removed = ranksBetween(0, before.size)
+    .map((rank): MemberRecord => [before.member(rank), NO_PAYLOAD])
+    .filter(([member]) => (after?.rankOf(member) ?? -1) < 0);
+  const put = ranksBetween(0, after?.size ?? 0).map(
+    (rank): MemberRecord => [after!.member(rank), after!.payload(rank)], // it has this rank
+  );
+  return revisionOfMembers(kind, { removed, put }, entry);
 }
 
 function revisionWith(

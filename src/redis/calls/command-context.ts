@@ -49,6 +49,8 @@ export interface Services {
   readonly databases: Databases;
   /** Returns this node's store, for statistics; `undefined` if a test has replaced the node's core. */
   store(): Store | undefined;
+  /** Returns the size of a key's value; `undefined` if this node is not a replica of the key. */
+  localSize(key: string): number | undefined;
   readonly map: ClusterMap;
   readonly counters: ReturnType<typeof newCounters>;
   readonly statistics: CommandStatistics;

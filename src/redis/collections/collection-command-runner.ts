@@ -1,8 +1,9 @@
 // Shared code of the collection commands: reads a command's keys, decodes their collections,
-// and writes back those that the command changed. A command runs in one of three ways:
+// and writes back those that the command changed. A command runs in one of four ways:
 // 1. A read-only command on one key reads only the members that it selects.
 // 2. A simple change, such as HSET, is sent in one request to the node that coordinates the key's writes.
-// 3. Any other command runs as a transaction, as if inside MULTI. A change to a key that is longer than 1,024
+// 3. Another change to a few members of a large collection reads and writes only those (`partial-write.ts`).
+// 4. Any other command runs as a transaction, as if inside MULTI. A change to a key that is longer than 1,024
 //    bytes always runs this way.
 
 import { Collection } from "../../core/collections/collection.ts";
@@ -40,7 +41,15 @@ export interface NativeEdit {
   reply(result: number): Reply;
 }
 
+/** The members of a collection on which a command depends. */
+export interface Part {
+  readonly kind: CollectionKind;
+  readonly selection: Selection;
+}
+
 export interface CollectionCommand {
+  /** Given only these members of its first key, `run` has the same result; `undefined` if it needs all. */
+  part?(call: Call, wallMs: number): Part | undefined;
   /** Converts the command to one write request on its first key; `undefined` if its options prevent that. */
   native?(call: Call, wallMs: number): NativeEdit | undefined;
   /** Runs the command. If it throws a `CommandError`, its changes are undone. */

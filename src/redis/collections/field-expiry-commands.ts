@@ -15,6 +15,7 @@ import {
   nativeEdit,
   type ReadCommand,
 } from "./collection-command-runner.ts";
+import { namedPart } from "./shared-collection-commands.ts";
 
 /** What the commands answer for each field. */
 const RESULT = { absent: -2, persistent: -1, skipped: 0, changed: 1, deleted: 2 } as const;
@@ -57,6 +58,7 @@ function expiryOf(
 
 function expireCommand(unit: ExpiryUnit): CollectionCommand {
   return {
+    part: (call) => namedPart("hash", fieldsAt(call, CONDITIONS.has(call.option(3)) ? 4 : 3)),
     native(call, wallMs) {
       // An edit has one result, so it serves only one field without a condition.
       if (call.count !== 6 || CONDITIONS.has(call.option(3))) return undefined;
@@ -116,6 +118,16 @@ function parseHsetex(call: Call, wallMs: number): FieldsToSet {
 }
 
 const hsetex: CollectionCommand = {
+  part(call, wallMs) {
+    const { flags, pairs } = parseHsetex(call, wallMs);
+    const needsSize = flags.includes("nx") || flags.includes("xx");
+    return needsSize
+      ? undefined
+      : namedPart(
+          "hash",
+          pairs.map(([field]) => field),
+        );
+  },
   native(call, wallMs) {
     const { flags, expiresAt, pairs } = parseHsetex(call, wallMs);
     if (flags.length > 0 || (expiresAt !== undefined && expiresAt <= wallMs)) return undefined;
@@ -143,6 +155,7 @@ const hsetex: CollectionCommand = {
 };
 
 const hpersist: CollectionCommand = {
+  part: (call) => namedPart("hash", fieldsAt(call, 2)),
   run(call, keys) {
     const fields = fieldsAt(call, 2);
     const hash = keys.open(1, "hash");

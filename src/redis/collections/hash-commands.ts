@@ -28,6 +28,7 @@ import {
   listOf,
   lookUpAll,
   memberAt,
+  namedPart,
   randomCommand,
   readingAll,
   readingMembers,
@@ -56,6 +57,7 @@ function payloadOf(value: Uint8Array): Uint8Array {
 const hsetnx = editing("hash", ({ args }) => nativeEdit("hash", "add", [[args[2]!, payloadOf(args[3]!)]]));
 
 const hincrby: CollectionCommand = {
+  part: ({ args }) => namedPart("hash", [args[2]!]),
   native(call) {
     const by = Number(call.integer(3));
     if (!Number.isSafeInteger(by)) return undefined;
@@ -76,6 +78,7 @@ const hincrby: CollectionCommand = {
 };
 
 const hincrbyfloat: CollectionCommand = {
+  part: ({ args }) => namedPart("hash", [args[2]!]),
   run(call, keys) {
     const by = parseDecimal(call.word(3));
     if (by === undefined) throw new CommandError(NOT_A_FLOAT);

@@ -20,6 +20,7 @@ import {
   listOf,
   memberAt,
   multiPopCommand,
+  poppedPart,
   sizeCommand,
 } from "./shared-collection-commands.ts";
 
@@ -52,6 +53,7 @@ function pop(list: Collection, end: End, count: number): Reply[] {
 
 function popCommand(end: End): CollectionCommand {
   return {
+    part: (call) => poppedPart(call, "list", end === "right"),
     run(call, keys) {
       if (call.count > 3) throw new CommandError(wrongArity(call.spec.name).text);
       const count = call.count === 3 ? countAt(call, 2) : undefined;

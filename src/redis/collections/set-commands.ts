@@ -16,6 +16,7 @@ import {
   countAt,
   lookUpAll,
   memberAt,
+  popCountOf,
   randomCommand,
   readingAll,
   readingMembers,
@@ -33,6 +34,7 @@ const sadd = editing("set", (call) =>
 );
 
 const spop: CollectionCommand = {
+  part: (call) => ({ kind: "set", selection: atRandom(popCountOf(call) ?? 0) }),
   run(call, keys) {
     if (call.count > 3) throw new CommandError(SYNTAX_ERROR);
     const count = call.count === 3 ? countAt(call, 2) : undefined;

@@ -23,6 +23,7 @@ import {
   type CollectionCommand,
   editing,
   nativeEdit,
+  type Part,
   type ReadCommand,
 } from "./collection-command-runner.ts";
 
@@ -92,6 +93,22 @@ export function countAt(call: Call, index: number): number {
   const count = /^(?:0|[1-9]\d{0,18})$/.test(call.word(index)) ? Number(call.word(index)) : -1;
   if (count < 0 || count > 2 ** 63) throw new CommandError("ERR value is out of range, must be positive");
   return count;
+}
+
+/** The count of a command such as LPOP; `undefined` if it has too many arguments. */
+export function popCountOf(call: Call): number | undefined {
+  if (call.count > 3) return undefined;
+  return call.count === 3 ? countAt(call, 2) : 1;
+}
+
+/** The members that a command such as LPOP takes from one end. */
+export function poppedPart(call: Call, kind: CollectionKind, isFromEnd: boolean): Part | undefined {
+  const count = popCountOf(call);
+  return count === undefined ? undefined : { kind, selection: byRanks(0, count - 1, isFromEnd) };
+}
+
+export function namedPart(kind: CollectionKind, members: readonly Uint8Array[]): Part {
+  return { kind, selection: byMembers(members) };
 }
 
 export function atRandom(count: number): Selection {

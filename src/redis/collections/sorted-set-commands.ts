@@ -20,6 +20,8 @@ import {
   lookUpAll,
   memberAt,
   multiPopCommand,
+  namedPart,
+  poppedPart,
   randomCommand,
   readingMembers,
   removeCommand,
@@ -56,6 +58,11 @@ function additionOf(call: Call): Addition {
 }
 
 const zadd: CollectionCommand = {
+  part: (call) =>
+    namedPart(
+      "sortedSet",
+      additionOf(call).pairs.map(([member]) => member),
+    ),
   native(call): NativeEdit | undefined {
     const { flags, pairs } = additionOf(call);
     if (flags.size === 0 || (flags.size === 1 && flags.has("nx"))) {
@@ -127,6 +134,7 @@ function pop(set: Collection, end: End, count: number): Reply[][] {
 
 function popCommand(end: End): CollectionCommand {
   return {
+    part: (call) => poppedPart(call, "sortedSet", end === "max"),
     run(call, keys) {
       if (call.count > 3) throw new CommandError(SYNTAX_ERROR);
       const count = call.count === 3 ? countAt(call, 2) : 1;

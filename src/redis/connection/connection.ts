@@ -86,8 +86,6 @@ export interface ConnectionPorts extends IntakePorts {
   readonly batches: BatchPolicy;
   readonly metrics: RequestMetrics;
   nowMs(): number;
-  /** Returns the size of a key's value; `undefined` if this node is not a replica of the key. */
-  localSize(key: string): number | undefined;
   /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
   /** Calls {@link Connection.wake} on a paused connection once the node has fewer operations in flight. */
@@ -370,7 +368,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 
   #newOrderedWrites(): OrderedWrites {
-    return new OrderedWrites(this.#keyspace, this.#ports.batches, this.#ports.localSize);
+    return new OrderedWrites(this.#keyspace, this.#ports.batches, this.#ports.services.localSize);
   }
 
   #maybeAdmitNext(): boolean {

@@ -142,6 +142,7 @@ export class SimulatedConnections {
       ...{ valueBytesMax: BYTES_MAX, wallMs: () => WALL_MS, onBug: console.error },
       ...{ isUnordered, reservations: new ReadReservations(this.keyspace) },
       isLoading: () => false,
+      localSize: () => 0,
       listeners: { receiversElsewhere: async () => 0 },
       pubSub: { forget: nothing },
       databases: { check: nothing },
@@ -170,7 +171,6 @@ export class SimulatedConnections {
       }),
       reconnects: new ReconnectPolicy(() => this.hasQuorum),
       onClose: (connection: Connection) => this.#connections.delete(connection),
-      localSize: () => 0,
       metrics: { hotKeys: { read: nothing }, read: nothing },
       onHeldUp: (_: Connection, ms: number) => (this.heldUpMs += ms),
     } as unknown as ConnectionPorts;

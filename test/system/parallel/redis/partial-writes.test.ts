@@ -1,0 +1,115 @@
+// Pops and conditional writes of large collections, which read and write only the members that they change.
+
+import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { Prng } from "../../../../src/base/hashing/prng.ts";
+import type { EmbeddedNode } from "../../../../src/index.ts";
+import { KeyView } from "../../../../src/redis/keyspace/transaction-view.ts";
+import type { RawRedis } from "../../../support/raw-redis.ts";
+import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../../../support/redis-nodes.ts";
+import { bulkStrings, send } from "../../../support/redis-words.ts";
+
+const MEMBERS = Array.from({ length: 1_000 }, (_, index) => `member-${index}-${"x".repeat(50)}`);
+const PAIRS = MEMBERS.flatMap((member, index) => [member, String(index)]);
+const FILL = { hash: ["hset", ...PAIRS], list: ["rpush", ...MEMBERS], set: ["sadd", ...MEMBERS] };
+const FILLS = { ...FILL, sorted: ["zadd", ...PAIRS.toReversed()] };
+
+let nodes: readonly EmbeddedNode[];
+
+beforeAll(async () => {
+  // One of the nodes has no copy of a key.
+  nodes = await startThree({ ...PATIENT_NODE, replicas: 2 });
+});
+afterEach(() => {
+  closeDialled();
+  vi.restoreAllMocks();
+});
+afterAll(stopNodes);
+
+const run = (redis: RawRedis, key: string, [name, ...rest]: readonly string[]) =>
+  send(redis, [name!, key, ...rest]);
+
+function commandsOf(kind: string, prng: Prng): string[][] {
+  const [member, other] = [1, 2].map(() =>
+    prng.chance(0.8) ? MEMBERS[400 + prng.below(6)]! : `new${prng.below(3)}`,
+  );
+  const [count, score] = [String(1 + prng.below(3)), String(395 + prng.below(15))];
+  if (kind === "list") return [["lpop"], ["rpop"], ["lpop", count], ["rpop", count]];
+  if (kind === "hash")
+    return [
+      ["hincrbyfloat", member!, "0.5"],
+      ["hexpireat", prng.pick(["1", "4000000000"])!, "fields", "2", member!, other!],
+      ["hexpireat", "4000000001", "gt", "fields", "1", member!],
+      ["hpersist", "fields", "2", member!, other!],
+      ["hsetex", prng.pick(["fnx", "fxx"])!, "fields", "2", member!, count, other!, score],
+    ];
+  return [
+    ["zadd", prng.pick(["gt", "lt", "xx"])!, "ch", score, member!, count, other!],
+    ["zadd", "gt", score, member!],
+    ["zadd", "xx", "incr", count, member!],
+    ["zpopmin"],
+    ["zpopmax", count],
+  ];
+}
+
+test.each([
+  ["hash", ["hgetall"]],
+  ["list", ["lrange", "0", "-1"]],
+  ["sorted", ["zrange", "0", "-1", "withscores"]],
+] as const)(
+  "commands on a large %s have the results of MULTI, without a transaction",
+  async (kind, readAll) => {
+    const connections = await Promise.all(nodes.map((node) => dial(node)));
+    const [key, twin] = [`${kind}:1`, `${kind}:2`];
+    const prng = new Prng(1);
+    for (const each of [key, twin]) {
+      await run(connections[0]!, each, FILLS[kind]);
+      await run(connections[0]!, each, ["expireat", "4000000002"]);
+    }
+    const committed = vi.spyOn(KeyView.prototype, "done");
+
+    for (let count = 1; count <= 40; count++) {
+      const redis = prng.pick(connections)!;
+      const [name, ...rest] = prng.pick(commandsOf(kind, prng))!;
+      const reply = await run(redis, key, [name!, ...rest]);
+
+      expect(await send(redis, ["multi"], [name!, twin, ...rest], ["exec"])).toBe(
+        `+OK\r\n+QUEUED\r\n*1\r\n${reply}`,
+      );
+      expect(committed).toHaveBeenCalledTimes(count);
+    }
+
+    expect(await run(connections[1]!, key, readAll)).toBe(await run(connections[1]!, twin, readAll));
+    expect(await run(connections[1]!, key, ["expiretime"])).toBe(":4000000002\r\n");
+  },
+);
+
+test.each([
+  ["lpop", "list"],
+  ["spop", "set"],
+  ["zpopmax", "sorted"],
+] as const)(
+  "%s returns each member once when clients of three nodes empty a large key",
+  async (name, kind) => {
+    const connections = await Promise.all([...nodes, ...nodes].map((node) => dial(node)));
+    await run(connections[0]!, name, FILLS[kind]);
+    const drain = async (redis: RawRedis): Promise<string[]> => {
+      const reply = await run(redis, name, [name, "17"]);
+      expect(reply).not.toMatch(/^-/);
+      const members = bulkStrings(reply).filter((text) => text.startsWith("member"));
+      return members.length === 0 ? [] : [...members, ...(await drain(redis))];
+    };
+
+    const popped = await Promise.all(connections.map(drain));
+
+    expect(popped.flat().sort()).toEqual(MEMBERS.toSorted());
+    expect(await run(connections[0]!, name, ["exists"])).toBe(":0\r\n");
+  },
+);
+
+test("RPOP deletes a large list when it takes all its elements", async () => {
+  const redis = await dial(nodes[0]!);
+  await run(redis, "whole", FILLS.list);
+
+  expect(bulkStrings(await run(redis, "whole", ["rpop", "1020"]))).toEqual(MEMBERS.toReversed());
+  expect(await run(redis, "whole", ["exists"])).toBe(":0\r\n");
+});
