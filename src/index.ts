@@ -32,10 +32,12 @@ export type { CollectionOptions } from "./client/features/collections/collection
 export type { Hash } from "./client/features/collections/hash.ts";
 export type { MemberSet } from "./client/features/collections/member-set.ts";
 export type {
+  AddScoreOptions,
   RankOptions,
   ScoredMember,
   ScoreRangeOptions,
   SortedSet,
+  TrimOptions,
 } from "./client/features/collections/sorted-set.ts";
 export type { EventStream } from "./client/features/events/buffered-stream.ts";
 export type { KeyEvent, SubscribeOptions } from "./client/features/events/open-streams.ts";

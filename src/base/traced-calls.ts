@@ -12,7 +12,7 @@ export const TRACED_CALLS = [
 export const TRACED_COLLECTION_CALLS = {
   hash: ["get", "getAll", "set", "delete", "increment", "size"],
   setOf: ["add", "delete", "has", "members", "size"],
-  sortedSet: ["add", "delete", "score", "increment", "rank", "range", "rangeByScore", "size"],
+  sortedSet: ["add", "delete", "trim", "score", "increment", "rank", "range", "rangeByScore", "size"],
 } as const;
 
 /** Methods whose result is `undefined` for a miss. */

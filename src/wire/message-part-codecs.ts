@@ -243,6 +243,8 @@ const changeEdit = struct<Omit<CollectionEdit, "type">>({
     pushFirst: 8,
     pushLast: 9,
     revise: 10,
+    putHigher: 11,
+    putLower: 12,
   }),
   members: bytes,
   by: finite,

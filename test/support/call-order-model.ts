@@ -355,6 +355,22 @@ const COLLECTION_CALLS: Record<Kind, Record<string, CollectionCall>> = {
     ...COMMON_CALLS,
     increment,
     add: (set, members, [member, n]) => [set.add!(member, n), put(members, member, n)],
+    addIfHigher: (set, members, [member, n]) => [
+      set.add!(member, n % 9, { ifHigher: true }),
+      put(members, member, Math.max(n % 9, members.get(member) ?? -Infinity)),
+    ],
+    addIfLower: (set, members, [member, n]) => [
+      set.add!(member, n % 9, { ifLower: true }),
+      put(members, member, Math.min(n % 9, members.get(member) ?? Infinity)),
+    ],
+    trim: (set, members, [, n]) => {
+      const [count, keep] = [n % 3, n % 2 === 0 ? "highest" : "lowest"];
+      const order = keep === "highest" ? ranked(members).reverse() : ranked(members);
+      return [
+        set.trim!(count, { keep }),
+        order.slice(count).filter(({ member }) => members.delete(member)).length,
+      ];
+    },
     score: (set, members, [member]) => [set.score!(member), members.get(member)],
     range: (set, members) => [set.range!(0, 1), ranked(members).slice(0, 2)],
     rank: (set, members, [member]) => {

@@ -56,7 +56,9 @@ export interface Combination {
 export function isCombinable(step: Step): boolean {
   if (step.kind !== "write") return step.kind === "get" || step.kind === "take";
   const { change } = step;
-  if (change.type === "edit") return change.members.length <= EDIT_BYTES_MAX;
+  // A range's members are not named, so a draft lacks them.
+  if (change.type === "edit")
+    return change.operation !== "removeRange" && change.members.length <= EDIT_BYTES_MAX;
   return ["set", "delete", "touch", "increment", "rateLimit"].includes(change.type);
 }
 

@@ -27,18 +27,20 @@ const ADDED: Additions = {
   leasesRevoked: true,
   listeners: ({ of }) => of === "receivers",
   claim: ({ isRead }) => isRead !== undefined,
-  write: isRateLimit,
-  forward: ({ request }) => request.kind === "write" && isRateLimit(request),
+  write: isWriteOfProtocol2,
+  forward: ({ request }) => request.kind === "write" && isWriteOfProtocol2(request),
 };
 
-/** The failure of a `rateLimit` beside the previous release, which has no write that could stand in. */
-export const NO_RATE_LIMITS = Object.freeze({
+/** The failure of a write that the previous release lacks. */
+export const WRITE_TOO_NEW = Object.freeze({
   code: "ERR_UNSUPPORTED",
-  message: "Cannot run rateLimit while a node runs release 0.10.0: upgrade all nodes first",
+  message:
+    "Cannot run rateLimit, ifHigher or ifLower while a node runs release 0.10.0: upgrade all nodes first",
   elsewhere: false,
 } as const);
 
-export function isRateLimit({ change }: { readonly change: Change }): boolean {
+export function isWriteOfProtocol2({ change }: { readonly change: Change }): boolean {
+  if (change.type === "edit") return change.operation === "putHigher" || change.operation === "putLower";
   return change.type === "rateLimit";
 }
 

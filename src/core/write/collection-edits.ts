@@ -11,8 +11,10 @@ import {
   fieldOf,
   fieldPayload,
   headerOf,
+  type MemberRecord,
   RecordReader,
   scorePayload,
+  viewOf,
 } from "../collections/collection-format.ts";
 import { editsIn } from "../collections/revision.ts";
 import { parseSelection, rangeOf } from "../collections/selection.ts";
@@ -45,7 +47,16 @@ export const KIND_NAMES: Readonly<Record<CollectionKind, string>> = {
 const OPERATIONS: Readonly<Record<CollectionKind, readonly CollectionEdit["operation"][]>> = {
   hash: ["put", "add", "remove", "increment", "incrementInteger", "expire"],
   set: ["put", "remove"],
-  sortedSet: ["put", "add", "remove", "increment", "incrementInteger", "removeRange"],
+  sortedSet: [
+    "put",
+    "add",
+    "remove",
+    "increment",
+    "incrementInteger",
+    "removeRange",
+    "putHigher",
+    "putLower",
+  ],
   list: ["pushFirst", "pushLast", "keepRange"],
 };
 
@@ -119,17 +130,32 @@ function changeMembers(collection: Collection, edit: CollectionEdit): EditResult
     return increment(collection, reader.member(starts[0]!), edit);
   if (operation === "expire") return expire(collection, reader.member(starts[0]!), by);
   const sizeBefore = collection.size;
+  let hasPut = false;
   for (const start of starts) {
     const [member, payload] = [reader.member(start), reader.payload(start)];
     if (operation === "remove") collection.remove(member);
     else if (!reader.hasValidPayload(start, collection.kind)) return MALFORMED;
     else if (collection.kind === "list")
       collection.insert(operation === "pushFirst" ? 0 : collection.size, member, payload);
-    else if (operation === "put" || collection.rankOf(member) < 0) collection.put(member, payload);
+    else if (mayPut(collection, operation, [member, payload])) {
+      collection.put(member, payload);
+      hasPut = true;
+    }
   }
   if (collection.kind === "list") return collection.size;
   const count = Math.abs(collection.size - sizeBefore);
-  return operation === "put" && collection.kind !== "set" ? count : count || false;
+  return hasPut && collection.kind !== "set" ? count : count || false;
+}
+
+function mayPut(
+  collection: Collection,
+  operation: CollectionEdit["operation"],
+  [member, payload]: MemberRecord,
+): boolean {
+  const rank = operation === "put" ? -1 : collection.rankOf(member);
+  if (rank < 0 || operation === "add") return rank < 0;
+  const score = viewOf(payload).getFloat64(0);
+  return operation === "putHigher" ? score > collection.score(rank) : score < collection.score(rank);
 }
 
 function trim(collection: Collection, { operation, members }: CollectionEdit): EditResult {

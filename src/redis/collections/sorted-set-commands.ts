@@ -4,6 +4,7 @@
 import type { Collection } from "../../core/collections/collection.ts";
 import { type MemberRecord, NO_PAYLOAD, scorePayload } from "../../core/collections/collection-format.ts";
 import { byMembers, ranksBetween } from "../../core/collections/selection.ts";
+import type { CollectionEdit } from "../../core/messages/values.ts";
 import type { Call } from "../calls/command-call.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../protocol/errors.ts";
 import { NULL_ARRAY, PairsReply, type Reply } from "../protocol/reply.ts";
@@ -31,6 +32,13 @@ import {
 } from "./shared-collection-commands.ts";
 
 const ADD_FLAGS = ["nx", "xx", "gt", "lt", "ch", "incr"];
+/** The edits that serve ZADD, by its flags. */
+const OPERATIONS = new Map<string, CollectionEdit["operation"]>([
+  ["", "put"],
+  ["nx", "add"],
+  ["gt", "putHigher"],
+  ["lt", "putLower"],
+]);
 
 /** The arguments of ZADD or ZINCRBY. */
 interface Addition {
@@ -65,9 +73,10 @@ const zadd: CollectionCommand = {
     ),
   native(call): NativeEdit | undefined {
     const { flags, pairs } = additionOf(call);
-    if (flags.size === 0 || (flags.size === 1 && flags.has("nx"))) {
+    const operation = OPERATIONS.get([...flags].join());
+    if (operation !== undefined) {
       const records = pairs.map(([member, score]): MemberRecord => [member, scorePayload(score)]);
-      return nativeEdit("sortedSet", flags.size === 0 ? "put" : "add", records);
+      return nativeEdit("sortedSet", operation, records);
     }
     const [member, by] = pairs[0]!;
     if (flags.size > 1 || !flags.has("incr") || !Number.isFinite(by)) return undefined;

@@ -93,6 +93,7 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
       "increment",
       "incrementInteger",
       ...(["add", "expire", "removeRange", "keepRange", "pushFirst", "pushLast", "revise"] as const),
+      ...(["putHigher", "putLower"] as const),
     ),
     members: bytes,
     by: finite,

@@ -104,6 +104,7 @@ const change = or(
       "increment",
       "incrementInteger",
       ...(["add", "expire", "removeRange", "keepRange", "pushFirst", "pushLast", "revise"] as const),
+      ...(["putHigher", "putLower"] as const),
     ),
     members: bytes,
     by: finite,

@@ -97,6 +97,15 @@ export class CollectionKey {
     return Number(await write({ type: "edit", operation, members, by, ttlMs, metadata }, given));
   }
 
+  /** Removes the members that a range selects, and returns their number. */
+  async removeRange(range: Selection, options: WriteOptions): Promise<number> {
+    const { ttlMs, metadata, write } = this.ports;
+    const members = packSelection(this.#kind, range, 0);
+    return Number(
+      await write({ type: "edit", operation: "removeRange", members, by: 0, ttlMs, metadata }, options),
+    );
+  }
+
   async remove(members: unknown, options: unknown): Promise<number> {
     return this.edit("remove", bareRecords(members), options);
   }

@@ -35,6 +35,20 @@ export interface ScoreRangeOptions extends RankOptions {
   readonly limit?: number | undefined;
 }
 
+export interface AddScoreOptions extends WriteOptions {
+  /** Changes an existing member's score only if the new one is higher. @default false */
+  readonly ifHigher?: boolean | undefined;
+  /** Changes an existing member's score only if the new one is lower. @default false */
+  readonly ifLower?: boolean | undefined;
+}
+
+export interface TrimOptions extends WriteOptions {
+  /** Which scores stay. @default "highest" */
+  readonly keep?: "highest" | "lowest" | undefined;
+}
+
+const ADD_NAMES = [...OPTION_NAMES.write, "ifHigher", "ifLower"];
+const TRIM_NAMES = [...OPTION_NAMES.write, "keep"];
 const RANK_NAMES = [...OPTION_NAMES.read, "reverse"];
 
 /**
@@ -55,8 +69,8 @@ export class SortedSet<M extends Member = string> {
   }
 
   /** Adds members or changes their scores. Returns how many of them are new. */
-  add(member: M, score: number, options?: WriteOptions): Promise<number>;
-  add(members: readonly ScoredMember<M>[], options?: WriteOptions): Promise<number>;
+  add(member: M, score: number, options?: AddScoreOptions): Promise<number>;
+  add(members: readonly ScoredMember<M>[], options?: AddScoreOptions): Promise<number>;
   async add(first: unknown, second?: unknown, third?: unknown): Promise<number> {
     const isMany = Array.isArray(first);
     const members: readonly (Record<string, unknown> | undefined)[] = isMany
@@ -65,7 +79,24 @@ export class SortedSet<M extends Member = string> {
     const records = members.map(
       (one): MemberRecord => [encodeMember(one?.member), scorePayload(checkScore(one?.score))],
     );
-    return this.#key.edit("put", records, isMany ? second : third);
+    const given = checkOptions<AddScoreOptions>(isMany ? second : third, ADD_NAMES);
+    const { ifHigher, ifLower, timeout, signal, write } = given;
+    if (ifHigher && ifLower) throw invalidArgument("ifLower", "false if ifHigher is set", ifLower);
+    return this.#key.edit(ifHigher ? "putHigher" : ifLower ? "putLower" : "put", records, {
+      timeout,
+      signal,
+      write,
+    });
+  }
+
+  /** Removes all but the `count` members with the highest scores, and returns how many it has removed. */
+  async trim(count: number, options?: TrimOptions): Promise<number> {
+    const given = checkOptions<TrimOptions>(options, TRIM_NAMES);
+    const { keep = "highest" } = given;
+    if (!Number.isSafeInteger(count) || count < 0)
+      throw invalidArgument("count", "an integer of at least 0", count);
+    if (keep !== "highest" && keep !== "lowest") throw invalidArgument("keep", '"highest" or "lowest"', keep);
+    return this.#key.removeRange(byRanks(count, -1, keep === "highest"), given);
   }
 
   /** Removes members, and returns how many existed. Removing the last member deletes the key. */
