@@ -1,5 +1,6 @@
 // The handlers of the collection commands for client connections. Each runs its command as a
-// plain read, as one write request, as a partial write, or as a transaction (see `collection-command-runner.ts`).
+// plain read, as one write request, as a partial write, or as a transaction (see
+// `collection-command-runner.ts`).
 
 import type { Failure } from "../../core/messages/replies.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
