@@ -49,7 +49,8 @@ describe.runIf(hasBrowser)("The page", () => {
     await page.click("#search");
     await page.locator("#matches button").click();
     await page.locator("#found pre").waitFor();
-    expect(await page.locator("#matches li").allInnerTexts()).toEqual([MARKUP]);
+    expect(await page.locator("#matches li").allInnerTexts()).toEqual(["<img src=x one…aken'</script>"]);
+    expect(await page.getAttribute("#matches button", "title")).toBe(MARKUP);
     expect(await page.locator("img").count()).toBe(0);
     expect(await page.title()).toMatch(/^SAFE/);
 
