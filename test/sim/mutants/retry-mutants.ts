@@ -1,13 +1,15 @@
 // Mutants of failover and retry deduplication. `controls.ts` lists them.
 
+import { CopiedVersions } from "../../../src/core/cluster/copied-versions.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
 import { disableFailover } from "../../support/no-failover.ts";
 import type { NodeFactory } from "../world/node-process.ts";
-import { createCoreClient, createCoreNode } from "../world/subjects.ts";
+import { createCoreClient } from "../world/subjects.ts";
 import type { ClientFactory } from "../world/world.ts";
 import type { Control } from "./controls.ts";
 import { changingMessages } from "./purge-mutants.ts";
+import { changingMethods } from "./settings-mutants.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
 /** Returns a factory of broken nodes that treat every write of this type as if it had just begun. */
@@ -34,12 +36,6 @@ class NeverFinal extends WrappedNode {
       );
   }
 }
-
-/** Returns a broken node whose store cannot list the recent versions of a copied slot. */
-const withoutCopiedVersions: NodeFactory = (options, ports, now) => {
-  Object.assign(ports.store, { versionsAbove: undefined });
-  return createCoreNode(options, ports, now);
-};
 
 const withoutFailover: ClientFactory = (spec) => {
   const client = createCoreClient(spec);
@@ -87,7 +83,7 @@ export const RETRY_MUTANTS: readonly Control[] = [
   {
     name: "unlisted-copies",
     title: "a new replica does not report which version it copied",
-    overrides: { createNode: withoutCopiedVersions },
+    overrides: changingMethods(CopiedVersions.prototype, { add: () => {} }),
     scenario: "contended-ring-changes",
     catches: ["availability"],
   },
