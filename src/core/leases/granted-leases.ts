@@ -23,7 +23,7 @@ import { READ_LEASE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 
-/** How long a lease stays revoked after the last late write. One stall should cost little more than itself. */
+/** How long a lease stays revoked after the last late write. Short, so that one stall costs little. */
 const REVOKED_MS_MIN = 125;
 /** Each relapse multiplies that time, up to the maximum. Else each lost packet would delay writes. */
 const RELAPSE_FACTOR = 4;

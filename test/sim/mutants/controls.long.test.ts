@@ -52,6 +52,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "packed-without-tags": 2,
   "unforwarded-cutoffs": 9,
   "kept-async-writes": 2,
+  "unlisted-copies": 11,
   "unlisted-versions": 39,
   "empty-histories": 2,
   "renewed-intents": 2,

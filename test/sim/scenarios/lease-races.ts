@@ -172,7 +172,7 @@ class Race {
     this.keys = this.keys.filter((_, index) => writes[index]!());
   }
 
-  /** Starts a write, which is repeated while refused. Returns a function that says whether it has been acknowledged. */
+  /** Starts a write, which is repeated while refused. The result says whether it is acknowledged. */
   set(node: string, key: string, value: Uint8Array, over: Partial<WriteRequest>): () => boolean {
     const change = {
       type: "set",
