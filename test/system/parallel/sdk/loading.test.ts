@@ -189,6 +189,16 @@ describe("getOrSetMany", () => {
     expect(await other.getMany(["quorum:b", "quorum:c"])).toEqual(["B", "C"]);
   });
 
+  test("obeys emptyFor with quorum reads, as does getOrSet", async () => {
+    const quorum = await connect(nodes[0]!.url, { ...TIMEOUT, read: "quorum" });
+    onTestFinished(() => quorum.close());
+
+    await quorum.getOrSetMany(["quorum:none"], () => [undefined], { emptyFor: "1m" });
+
+    expect(await quorum.getOrSetMany(["quorum:none"], upper)).toEqual([undefined]);
+    expect(await quorum.getOrSet("quorum:none", () => "loaded")).toBeUndefined();
+  });
+
   test("returns a row that is too large, reports its key, and stores the others", async () => {
     const onError = vi.fn();
     const view = one.view("large:");
