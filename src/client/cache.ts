@@ -317,10 +317,11 @@ export class Cache<V = unknown> {
   view<T = V, Given extends [unknown] = [T]>(prefix: string, defaults: ViewOptions = {}): Cache<Given[0]> {
     const name = this.#context.prefix + checkPrefix(prefix);
     if (name === this.#context.prefix) throw invalidArgument("prefix", "at least one character", prefix);
-    return this.#derive(
+    const view = this.#viewOf(
       { prefix: checkPrefix(name), keep: this.#context.keep, stats: this.#context.stats },
       defaults,
     );
+    return new Cache(this.#driver, view);
   }
 
   /**
@@ -337,10 +338,11 @@ export class Cache<V = unknown> {
   namespace<T = V, Given extends [unknown] = [T]>(name: string, defaults: ViewOptions = {}): Cache<Given[0]> {
     const { keep, stats } = this.#context;
     const prefix = namespacePrefix(name, { prefix: this.#context.prefix, namespace: keep.namespace });
-    return this.#derive(
+    const view = this.#viewOf(
       { prefix, keep: { ...keep, namespace: prefix }, stats: stats.ofNamespace(prefix) },
       defaults,
     );
+    return new Cache(this.#driver, view);
   }
 
   /**
@@ -769,19 +771,20 @@ export class Cache<V = unknown> {
     await this.close();
   }
 
-  #derive<T>({ prefix, keep, stats }: Pick<View, "prefix" | "keep" | "stats">, defaults: unknown): Cache<T> {
+  // `new Cache` in a private method would make `tsc` emit a static block that fails.
+  #viewOf({ prefix, keep, stats }: Pick<View, "prefix" | "keep" | "stats">, defaults: unknown): View {
     const given = checkOptions<ViewOptions & CallOptions>(defaults, OPTION_NAMES.view);
     const { near: isNear = this.#context.isNear } = given;
     if (typeof isNear !== "boolean") throw invalidArgument("near", "true or false", isNear);
     const { order } = this.#context;
-    return new Cache(this.#driver, {
+    return {
       prefix,
       keep: resolveKeep(given, keep),
       isNear,
       stats,
       order,
       shared: this.#shared,
-    });
+    };
   }
 
   #collection(kind: CollectionKind, key: string, options: unknown): CollectionKey {
