@@ -6,6 +6,7 @@ import type { CacheError } from "../base/errors.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
+import { replyBytesOf } from "../core/read/reply-size.ts";
 import { usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
@@ -406,6 +407,7 @@ export class NodeComponents {
       feed: (input) => this.#clientRouter.feed(input),
       onDenied: (user, remoteAddress, reason) => this.#denials.note(user, remoteAddress, reason),
       giveBack: (value) => this.#core.giveBack?.(value),
+      replyBytesOf: (key, select) => replyBytesOf(this.#store, key, select),
     });
   }
 

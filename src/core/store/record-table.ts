@@ -149,6 +149,10 @@ export class RecordTable {
     return oldest;
   }
 
+  get hadLargeValues(): boolean {
+    return this.#largest !== undefined;
+  }
+
   /** Returns the addresses of the largest values in these slots, and of any keys with the same hashes. */
   findLargest(slots: ReadonlySet<number>): ReadonlySet<number> {
     const refs = new Set<number>();

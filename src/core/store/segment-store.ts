@@ -502,6 +502,10 @@ export class SegmentStore implements Store {
     return this.#listing.heads(slot, part);
   }
 
+  get hadLargeValues(): boolean {
+    return this.#table.hadLargeValues;
+  }
+
   largestHeads(slots: ReadonlySet<Slot>): readonly EntryHead[] {
     return [...this.#table.findLargest(slots)].map((ref) => this.#listing.headOf(ref));
   }

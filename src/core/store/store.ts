@@ -365,6 +365,8 @@ export interface Store {
   versionsAbove(slot: Slot, version: number): Iterable<readonly [key: string, version: number]>;
   /** Like {@link Store.heads}, for the largest values in these slots (`largest-values.ts`). Bounded cost. */
   largestHeads(slots: ReadonlySet<Slot>): readonly EntryHead[];
+  /** `false` until the store has held a value that takes several chunks. */
+  readonly hadLargeValues?: boolean;
   /** The number of values in the slot. */
   count(slot: Slot): number;
   /** The number of values in a numbered database: in one hash slot, or in all. Constant cost. */

@@ -4,8 +4,13 @@
 // - The server pauses the connections that get large replies, and those that already have replies buffered.
 // - Connections that have read nothing for two seconds are closed, longest idle first, until there is room.
 //
-// The server learns that a connection gets large replies only from the first one. So each connection can
-// overshoot the limit by one reply.
+// A large read counts from its start (`core/read/reply-size.ts`). Any other large reply shows only afterwards,
+// so each connection can overshoot the limit by one of those.
+
+/** A larger reply always waits for its connection's turn, and gets none while the limit is exceeded. */
+export const LARGE_REPLY_BYTES = 64 * 1024;
+/** A read in flight may hold the value of each of three replicas. */
+const COPIES_IN_FLIGHT = 3;
 
 /** While a server's buffered replies exceed their limit, a client that reads nothing this long is closed. */
 const GRACE_MS = 2_000;
@@ -26,6 +31,7 @@ export class OutputBufferLimit {
   /** The connections with buffered output, ordered by when they last read any, oldest first. */
   readonly #readers = new Map<Reader, Waiting>();
   #bytes = 0;
+  #reservedBytes = 0;
 
   /** @param nowMs Reads the monotonic clock. */
   constructor(bytesMax: number, nowMs: () => number) {
@@ -45,9 +51,14 @@ export class OutputBufferLimit {
       this.#readers.set(reader, { bytes, sinceMs: hasProgressed ? this.#nowMs() : before.sinceMs });
   }
 
+  /** Counts replies that have not reached their sockets yet. A negative number frees them. */
+  reserve(bytes: number): void {
+    this.#reservedBytes += bytes;
+  }
+
   /** Disconnects stalled readers while the buffer limit is exceeded. Returns whether it is still exceeded. */
   isFull(): boolean {
-    while (this.#bytes > this.#bytesMax) {
+    while (this.#bytes + COPIES_IN_FLIGHT * this.#reservedBytes > this.#bytesMax) {
       const [oldest] = this.#readers;
       if (oldest === undefined || this.#nowMs() - oldest[1].sinceMs < GRACE_MS) return true;
       const [reader] = oldest;

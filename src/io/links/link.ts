@@ -113,6 +113,8 @@ export interface LinkHandlers {
    * else the peer's reason, if known.
    */
   onClose(reason: string): void;
+  /** For a client's request: the bytes to reserve for its reply (`request-inbox.ts`). */
+  replyBytesOf?(request: Message): number;
   /** Called at intervals while a large frame is crossing a slow link, in either direction. */
   onProgress?(): void;
   /** Called for a message that was not sent because it exceeds the frame size limit by itself. */

@@ -3,7 +3,7 @@
 // served as fast as it reads, and delays no other.
 
 import type { Message } from "../../core/messages/message.ts";
-import type { OutputBufferLimit } from "../flow-control/output-buffer-limit.ts";
+import { LARGE_REPLY_BYTES, type OutputBufferLimit } from "../flow-control/output-buffer-limit.ts";
 import type { RoundRobinScheduler } from "../flow-control/round-robin-scheduler.ts";
 import { TimeShare } from "../flow-control/time-share.ts";
 
@@ -13,8 +13,8 @@ const INPUT_BYTES_HIGH = 256 * 1024;
 const PORTION_MESSAGES_MAX = 128;
 /** The replies to one portion should have no more bytes. */
 const PORTION_REPLY_BYTES = 256 * 1024;
-/** A link with larger replies always waits for its turn, and gets none while all links' buffers are full. */
-const LARGE_REPLY_BYTES = 64 * 1024;
+/** With more bytes reserved for its reads in flight, a link starts no further large one. */
+const RESERVED_BYTES_HIGH = 4 * 1024 * 1024;
 /** Decay factor, per reply, of the remembered peak reply size. */
 const REPLY_PEAK_DECAY = 0.95;
 
@@ -31,6 +31,8 @@ export interface RequestInboxPorts {
   decode(frame: Uint8Array): readonly Message[];
   /** `waitedMs` is the time that the requests have spent in the inbox. */
   handle(requests: readonly Message[], waitedMs: number): void;
+  /** The bytes to reserve for the request's reply; 0 if it is small or of unknown size. */
+  replyBytesOf(request: Message): number;
   /** Whether the link is open, and its send buffer takes more replies. */
   hasRoom(): boolean;
   /** Ends a run of `handle`: stops or resumes reading, and sends the replies. */
@@ -39,6 +41,7 @@ export interface RequestInboxPorts {
 
 export class RequestInbox {
   readonly #turns: RoundRobinScheduler;
+  readonly #unread: OutputBufferLimit;
   readonly #ports: RequestInboxPorts;
   readonly #share: TimeShare;
   #frames: { readonly frame: Uint8Array; readonly sinceMs: number }[] = [];
@@ -48,15 +51,22 @@ export class RequestInbox {
   #next = 0;
   #sinceMs = 0;
   #portion = 1;
+  /** Whether the last portion has ended before a large read. */
+  #isNextLarge = false;
   /** The size of the largest recent reply to a read, used to predict reply sizes. */
   #replyBytesPeak = 0;
+  /** The bytes that are reserved for replies, by request ID, and their sum. */
+  readonly #reserved = new Map<number, number>();
+  #reservedBytes = 0;
 
   constructor({ turns, unread }: Sharing, ports: RequestInboxPorts) {
     this.#turns = turns;
+    this.#unread = unread;
     this.#ports = ports;
     this.#share = new TimeShare(turns, {
       serve: (isTurn) => this.#serve(isTurn),
-      isBlocked: () => this.#hasLargeReplies() && unread.isFull(),
+      isBlocked: () =>
+        (this.#isNextLarge && this.#hasReservedMuch()) || (this.#hasLargeReplies() && unread.isFull()),
     });
   }
 
@@ -73,15 +83,30 @@ export class RequestInbox {
     this.#share.request();
   }
 
-  noteReply(bytes: number): void {
-    this.#replyBytesPeak = Math.max(bytes, REPLY_PEAK_DECAY * this.#replyBytesPeak);
+  /** Notes a message of this size that the link is sending. */
+  noteReply(reply: Message, bytes: number): void {
+    if (reply.kind === "got" || reply.kind === "claimed")
+      this.#replyBytesPeak = Math.max(bytes, REPLY_PEAK_DECAY * this.#replyBytesPeak);
+    if (this.#reserved.size === 0) return;
+    if (reply.kind === "overloaded") for (const id of reply.ids) this.#reserve(id, 0);
+    else if ("id" in reply) this.#reserve(reply.id, 0);
+    // A blocked link would only be polled.
+    if (this.#share.isWaiting) this.#share.wait();
+  }
+
+  #reserve(id: number, bytes: number): void {
+    const added = bytes - (this.#reserved.get(id) ?? 0);
+    if (bytes > 0) this.#reserved.set(id, bytes);
+    else this.#reserved.delete(id);
+    this.#reservedBytes += added;
+    this.#unread.reserve(added);
   }
 
   /**
    * Handles what waits only for its turn, because the link is closing. A client's last writes may be there.
    */
   drain(): void {
-    while (!this.#isEmpty() && !this.#hasLargeReplies() && this.#ports.hasRoom()) this.#handlePortion();
+    while (!this.#isEmpty() && !this.#hasLargeReplies() && this.#ports.hasRoom()) this.#handlePortion(false);
   }
 
   clear(): void {
@@ -89,14 +114,15 @@ export class RequestInbox {
     this.#bytes = 0;
     this.#requests = NO_MESSAGES;
     this.#next = 0;
+    for (const id of this.#reserved.keys()) this.#reserve(id, 0);
     this.#share.leave();
   }
 
   #serve(isTurn: boolean): void {
     const ports = this.#ports;
     let mayGoOn = isTurn || !this.#hasLargeReplies();
-    while (mayGoOn && !this.#isEmpty() && ports.hasRoom()) {
-      this.#handlePortion();
+    for (let isFirst = true; mayGoOn && !this.#isEmpty() && ports.hasRoom(); isFirst = false) {
+      this.#handlePortion(isTurn && isFirst && this.#hasLargeReplies());
       mayGoOn = !this.#isEmpty() && !this.#hasLargeReplies() && this.#share.hasTime();
     }
     const hasRoom = ports.hasRoom();
@@ -104,8 +130,12 @@ export class RequestInbox {
     ports.rest(!hasRoom || this.#bytes > INPUT_BYTES_HIGH);
   }
 
-  /** A portion is at most twice as long as the last, because the size of its replies is only a guess. */
-  #handlePortion(): void {
+  /**
+   * A portion is at most twice as long as the last, because the size of many replies is only a guess.
+   *
+   * @param mayBeLarge Whether the link has waited for room for a large reply.
+   */
+  #handlePortion(mayBeLarge: boolean): void {
     if (this.#next >= this.#requests.length) {
       const { frame, sinceMs } = this.#frames.shift()!; // the inbox is not empty
       this.#bytes -= frame.length;
@@ -114,10 +144,8 @@ export class RequestInbox {
       this.#requests = this.#ports.decode(frame);
     }
     const [requests, start] = [this.#requests, this.#next];
-    const portion =
-      requests.length <= this.#portion && start === 0
-        ? requests
-        : requests.slice(start, start + this.#portion);
+    const end = this.#reservePortion(mayBeLarge);
+    const portion = start === 0 && end === requests.length ? requests : requests.slice(start, end);
     this.#next += portion.length;
     if (this.#next >= requests.length) this.#requests = NO_MESSAGES;
     if (portion.length > 0) this.#ports.handle(portion, this.#turns.nowMs() - this.#sinceMs);
@@ -125,11 +153,33 @@ export class RequestInbox {
     this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, fitting));
   }
 
+  /** Reserves room for the replies to the next requests, and returns where their portion ends. */
+  #reservePortion(mayBeLarge: boolean): number {
+    const end = Math.min(this.#requests.length, this.#next + this.#portion);
+    let sum = 0;
+    this.#isNextLarge = false;
+    for (let index = this.#next; index < end; index++) {
+      const request = this.#requests[index]!; // below the length
+      const bytes = this.#ports.replyBytesOf(request);
+      if (bytes === 0 || !("id" in request)) continue;
+      this.#isNextLarge = this.#hasReservedMuch() || (bytes > LARGE_REPLY_BYTES && !mayBeLarge);
+      if (this.#isNextLarge) return index;
+      this.#reserve(request.id, bytes);
+      sum += bytes;
+      if (sum >= PORTION_REPLY_BYTES) return index + 1;
+    }
+    return end;
+  }
+
   #isEmpty(): boolean {
     return this.#next >= this.#requests.length && this.#frames.length === 0;
   }
 
   #hasLargeReplies(): boolean {
-    return this.#replyBytesPeak > LARGE_REPLY_BYTES;
+    return this.#isNextLarge || this.#replyBytesPeak > LARGE_REPLY_BYTES;
+  }
+
+  #hasReservedMuch(): boolean {
+    return this.#reservedBytes > RESERVED_BYTES_HIGH;
   }
 }

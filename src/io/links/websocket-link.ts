@@ -139,6 +139,7 @@ export class WebSocketLink implements Link, Writer {
       new RequestInbox(parts.sharing, {
         decode: (frame) => this.#decode(frame),
         handle: (requests, waitedMs) => this.#handle(requests, waitedMs),
+        replyBytesOf: (request) => this.#handlers?.replyBytesOf?.(request) ?? 0,
         hasRoom: () => this.#hasRoom(),
         rest: (isPaused) => {
           this.#setPaused(isPaused);
@@ -188,7 +189,7 @@ export class WebSocketLink implements Link, Writer {
   send(message: Message): void {
     if (this.#state !== "open" || !isInProtocol(message, this.remote.protocol)) return;
     const { bytes, items } = costOf(message);
-    if (message.kind === "got") this.#inbox?.noteReply(bytes);
+    this.#inbox?.noteReply(message, bytes);
     const count = this.#queue.push(message);
     this.#queuedBytes += bytes;
     this.#queuedItems += items;

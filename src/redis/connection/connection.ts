@@ -16,6 +16,7 @@
 // 7. Otherwise the requests that were read before the client closed still run, until one meets an outage.
 
 import type { Socket } from "node:net";
+import type { OutputBufferLimit } from "../../io/flow-control/output-buffer-limit.ts";
 import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
 import type { RoundRobinScheduler } from "../../io/flow-control/round-robin-scheduler.ts";
 import { TimeShare } from "../../io/flow-control/time-share.ts";
@@ -26,7 +27,6 @@ import type { Call, CallListener } from "../calls/command-call.ts";
 import type { Context } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
 import { mayWrite } from "../commands/transactions.ts";
-import type { RequestMetrics } from "../contract/server-dependencies.ts";
 import { ClientPresence } from "../failover/client-presence.ts";
 import { ABANDONED, GuardedKeyspace } from "../failover/guarded-keyspace.ts";
 import type { ReconnectPolicy } from "../failover/reconnect-policy.ts";
@@ -39,11 +39,11 @@ import { LookupSequence } from "../pipelining/lookup-sequence.ts";
 import { type BatchPolicy, OrderedWrites } from "../pipelining/ordered-writes.ts";
 import { ReplyBudget } from "../pipelining/reply-budget.ts";
 import { findSeries, noteEnd } from "../pipelining/script-series.ts";
-import { SharedLookups } from "../pipelining/shared-lookups.ts";
+import { type LookupPorts, SharedLookups } from "../pipelining/shared-lookups.ts";
 import { findBatch, startBatch } from "../pipelining/write-batching.ts";
 import { maybeCoalesce } from "../pipelining/write-coalescing.ts";
-import { isWrite } from "../protocol/command-table.ts";
-import { errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
+import { isWrite, keyIndexes } from "../protocol/command-table.ts";
+import { CommandError, errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, PushReply, type Reply, ReplyWriter } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "../protocol/request-parser.ts";
@@ -67,6 +67,8 @@ const PUSH_CHUNK_BYTES = 16 * 1024;
 const ENDING_MS_MAX = 2_000;
 /** How long a client may take to read a large reply that holds up other clients. */
 const DRAIN_MS_MAX = 10_000;
+/** The commands that reply with the values of their keys. */
+const WHOLE_READS: ReadonlySet<string> = new Set(["get", "mget", "getex", "getdel", "getset"]);
 /** Limits for an unauthenticated connection, the same as in Redis: 10 arguments of 16 KiB. */
 const UNAUTHENTICATED_LIMITS: RequestLimits = {
   argumentsMax: 10,
@@ -74,7 +76,8 @@ const UNAUTHENTICATED_LIMITS: RequestLimits = {
   requestBytesMax: 64 * 1024,
 };
 
-export interface ConnectionPorts extends IntakePorts {
+export interface ConnectionPorts extends IntakePorts, LookupPorts {
+  readonly unread: OutputBufferLimit;
   readonly backlog: PushBacklog;
   readonly input: InputBudget;
   readonly barrier: Pick<ReadBarrier, "pass">;
@@ -84,7 +87,6 @@ export interface ConnectionPorts extends IntakePorts {
   readonly stalls: StallCheck;
   readonly reconnects: ReconnectPolicy;
   readonly batches: BatchPolicy;
-  readonly metrics: RequestMetrics;
   nowMs(): number;
   /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
@@ -107,10 +109,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
   readonly #order = new CommandOrder<Step>();
-  readonly #budget = new ReplyBudget({
-    oldest: () => this.#running[0],
-    isClientReading: () => this.#isClientReading(),
-  });
+  readonly #budget: ReplyBudget;
   readonly #intake: RequestIntake;
   readonly #presence: ClientPresence;
   readonly #keyspace: GuardedKeyspace;
@@ -128,6 +127,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #hasPush = false;
   /** The next parsed request, until the order admits it. */
   #next: Step | undefined;
+  /** The bytes to reserve for its reply. */
+  #nextBytes = 0;
   /** A request that waits for the node's start. Nothing is parsed after it. */
   #early: Request | undefined;
   #isAwake = false;
@@ -160,7 +161,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
       ports.stalls,
       () => this.#presence.isAbandoned,
     );
-    this.#lookups = new SharedLookups(ports.services.keyspace, this.#budget, ports.metrics);
+    this.#budget = this.#newBudget();
+    this.#lookups = new SharedLookups(ports.services.keyspace, this.#budget, ports);
     const parts = {
       keyspace: this.#keyspace,
       lookups: this.#lookups,
@@ -174,6 +176,30 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#sequence = new LookupSequence(this.#lookups, this.#context);
     this.#parser = new RequestParser(ports.limits);
     this.#listen(socket);
+  }
+
+  #newBudget(): ReplyBudget {
+    return new ReplyBudget({
+      unread: this.#ports.unread,
+      turns: this.#ports.turns,
+      oldest: () => this.#running[0],
+      isClientReading: () => this.#isClientReading(),
+      startReads: () => {
+        this.#lookups.resume();
+        this.#process();
+        this.flush();
+        this.wake();
+      },
+      // No public property of a socket shows the progress of one write.
+      writingBytes: () =>
+        (this.#socket as { _handle?: { writeQueueSize?: number } })._handle?.writeQueueSize ?? 0,
+      closeSlowReader: () => this.#closeSlowReader(),
+    });
+  }
+
+  #closeSlowReader(): void {
+    this.#ports.services.counters.slowReadersTotal++;
+    this.destroy();
   }
 
   #listen(socket: Socket): void {
@@ -195,7 +221,10 @@ export class Connection implements SessionOutput, CallListener, Checked {
       "close",
       onClose(() => this.#closed()),
     );
-    socket.on("drain", () => this.wake());
+    socket.on("drain", () => {
+      this.#budget.noteSocket({ addedBytes: 0, bufferedBytes: 0 });
+      this.wake();
+    });
     socket.on("error", () => this.#presence.noteClose());
   }
 
@@ -233,10 +262,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.resume();
     this.flush();
     if (this.#isClosed || !this.#isOutputBackedUp()) return;
-    const timer = setTimeout(() => {
-      this.#ports.services.counters.slowReadersTotal++;
-      this.destroy();
-    }, DRAIN_MS_MAX);
+    const timer = setTimeout(() => this.#closeSlowReader(), DRAIN_MS_MAX);
     // The callback also runs when the socket is destroyed.
     await new Promise((resolve) => this.#socket.write("", resolve));
     clearTimeout(timer);
@@ -376,6 +402,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
     const next = this.#next!; // parsed above or before
     // A request such as HELLO changes how replies are written, so the earlier ones must be written first.
     if (next.claim === ALONE ? this.#running.length > 0 : !this.#order.admits(next.claim)) return false;
+    if (this.#nextBytes > 0 && !this.#budget.allows(next.call, this.#nextBytes)) return false;
+    this.#budget.charge(next.call, this.#nextBytes);
     this.#next = undefined;
     this.#admit(next);
     return true;
@@ -416,7 +444,22 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#ports.services.counters.commandsTotal++;
     this.#next = request === OVERSIZED ? this.#intake.refuseOversized() : this.#intake.take(request);
     this.#next.call.inputEnd = this.#receivedBytes - this.#parser.pendingBytes;
+    this.#nextBytes = this.#replyBytesOf(this.#next.call);
     return true;
+  }
+
+  /** The shared lookups reserve room themselves. */
+  #replyBytesOf(call: Call): number {
+    const { spec, request, keyspace, isDone } = call;
+    if (keyspace === this.#lookups || isDone || !WHOLE_READS.has(spec.name)) return 0;
+    request.database = this.session.database;
+    try {
+      return keyIndexes(spec, request).reduce((sum, at) => sum + this.#ports.replyBytesOf(call.key(at)), 0);
+    } catch (error) {
+      // The command fails with its invalid key when it runs.
+      if (error instanceof CommandError) return 0;
+      throw error;
+    }
   }
 
   #admit(step: Step): void {
@@ -499,10 +542,12 @@ export class Connection implements SessionOutput, CallListener, Checked {
   /** Writes the buffered replies to the socket, and ends a closing connection that has no requests left. */
   flush(): void {
     if (this.#isClosed) return;
+    const addedBytes = this.#hasPush ? 0 : this.#writer.length;
     if (this.#isReset) this.#writer.take();
     else if (this.#hasPush) this.#ports.backlog.write(this.#socket, this.#writer.take());
     else if (this.#writer.length > 0) this.#socket.write(this.#writer.take());
     this.#hasPush = false;
+    this.#budget.noteSocket({ addedBytes, bufferedBytes: this.#isReset ? 0 : this.#socket.writableLength });
     if (!this.#isEnding || this.#running.length > 0) return;
     if (!this.#isReset) {
       endSocket(this.#socket, ENDING_MS_MAX);
@@ -524,6 +569,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#isClosed = true;
     this.#ports.input.release(this);
     this.#share.leave();
+    this.#budget.close();
     pubSub.forget(this.session);
     if (this.session.tracking !== undefined) tracker.turnOff(this.session);
     this.#ports.onClose(this);

@@ -23,6 +23,9 @@ const LOOKUPS_MAX = 16;
 interface Read {
   readonly call: Call;
   readonly want: Wanted;
+  /** The bytes that the read is charged before it starts a round, and whether it has been. */
+  readonly bytes: number;
+  isCharged: boolean;
   /** `undefined` once the read is discarded. */
   waiter: Waiter | undefined;
 }
@@ -37,6 +40,12 @@ interface Queue {
   arrivals: number;
 }
 
+export interface LookupPorts {
+  readonly metrics: RequestMetrics;
+  /** See `core/read/reply-size.ts`. */
+  replyBytesOf(key: string, select?: Uint8Array): number;
+}
+
 /** A keyspace for commands that start all their reads at once. The limit on running requests bounds it. */
 export class SharedLookups implements Keyspace {
   readonly isPrivateView = false;
@@ -44,16 +53,16 @@ export class SharedLookups implements Keyspace {
   reader: Call | undefined;
   readonly #keyspace: Keyspace;
   readonly #budget: ReplyBudget;
-  readonly #metrics: RequestMetrics;
+  readonly #ports: LookupPorts;
   readonly #queues = new Map<string, Queue>();
   /** The queues whose next round waits for the budget. */
   #paused: Queue[] = [];
   #arrivals = 0;
 
-  constructor(keyspace: Keyspace, budget: ReplyBudget, metrics: RequestMetrics) {
+  constructor(keyspace: Keyspace, budget: ReplyBudget, ports: LookupPorts) {
     this.#keyspace = keyspace;
     this.#budget = budget;
-    this.#metrics = metrics;
+    this.#ports = ports;
   }
 
   /** Notes that the connection has received more requests, which the lookups in flight are too old for. */
@@ -77,10 +86,13 @@ export class SharedLookups implements Keyspace {
   }
 
   get(key: string, want: Wanted, waiter: Waiter): void {
-    const read = { call: this.reader!, want, waiter }; // only a started call reads
+    const bytes =
+      want === "exists" ? 0 : this.#ports.replyBytesOf(key, typeof want === "string" ? undefined : want);
+    const read = { call: this.reader!, want, bytes, isCharged: false, waiter }; // only a started call reads
     const queue = this.#queues.size === 0 ? undefined : this.#queues.get(key);
     if (queue === undefined) {
-      this.#lookUpFirst(key, read);
+      if (bytes === 0) this.#lookUpFirst(key, read);
+      else this.#nextRound(this.#open(key, read));
       return;
     }
     const mayJoin = queue.count === queue.reads.length && queue.arrivals === this.#arrivals;
@@ -102,9 +114,13 @@ export class SharedLookups implements Keyspace {
       else this.#deliver(queue, () => answer, 1);
     };
     this.#keyspace.get(key, read.want, { settle });
-    if (isAnswered) return;
-    queue = { key, reads: [read], count: 1, arrivals: this.#arrivals };
+    if (!isAnswered) queue = this.#open(key, read);
+  }
+
+  #open(key: string, read: Read): Queue {
+    const queue = { key, reads: [read], count: 1, arrivals: this.#arrivals };
     this.#queues.set(key, queue);
+    return queue;
   }
 
   #nextRound(queue: Queue): void {
@@ -112,7 +128,7 @@ export class SharedLookups implements Keyspace {
     queue.count = queue.reads.length;
     queue.arrivals = -1;
     if (first === undefined) this.#queues.delete(queue.key);
-    else if (!this.#mayAnswer(first)) this.#paused.push(queue);
+    else if (!this.#maybeCharge(first)) this.#paused.push(queue);
     else if (queue.reads.every(({ want }) => isSame(want, first.want))) this.#lookUpOnce(queue);
     else this.#lookUpEach(queue);
   }
@@ -158,21 +174,28 @@ export class SharedLookups implements Keyspace {
     this.#nextRound(queue);
   }
 
+  #maybeCharge(read: Read): boolean {
+    if (read.waiter === undefined) return true;
+    read.isCharged = this.#budget.allows(read.call, read.bytes);
+    if (read.isCharged) this.#budget.charge(read.call, read.bytes);
+    return read.isCharged;
+  }
+
   /** A discarded read takes no memory, and must not hold up the oldest call's new read. */
   #mayAnswer({ call, waiter }: Read): boolean {
     return waiter === undefined || this.#budget.allows(call);
   }
 
-  #answer({ call, waiter }: Read, answer: Answer): void {
+  #answer({ call, bytes, isCharged, waiter }: Read, answer: Answer): void {
     if (waiter === undefined) return;
-    if (answer.kind === "got") this.#budget.charge(call, answer.value.length);
+    if (answer.kind === "got") this.#budget.charge(call, answer.value.length - (isCharged ? bytes : 0));
     waiter.settle(answer);
   }
 
   /** Keeps the hit ratio and the list of hot keys true to what clients ask for. */
   #countShared(key: string, answer: Answer): void {
-    this.#metrics.hotKeys.read(key);
-    if (answer.kind === "got") this.#metrics.read(answer.found);
+    this.#ports.metrics.hotKeys.read(key);
+    if (answer.kind === "got") this.#ports.metrics.read(answer.found);
   }
 }
 

@@ -9,6 +9,7 @@ import type { Change } from "../../../src/core/messages/values.ts";
 import { decide } from "../../../src/core/replica/compute-write-effect.ts";
 import { attributesOf } from "../../../src/core/shared/entry-attributes.ts";
 import { bareValue } from "../../../src/core/shared/entry-metadata.ts";
+import { OutputBufferLimit } from "../../../src/io/flow-control/output-buffer-limit.ts";
 import { RoundRobinScheduler } from "../../../src/io/flow-control/round-robin-scheduler.ts";
 import { newCounters } from "../../../src/redis/calls/command-context.ts";
 import { CommandStatistics } from "../../../src/redis/calls/command-statistics.ts";
@@ -171,6 +172,8 @@ export class SimulatedConnections {
       }),
       reconnects: new ReconnectPolicy(() => this.hasQuorum),
       onClose: (connection: Connection) => this.#connections.delete(connection),
+      replyBytesOf: () => 0,
+      unread: new OutputBufferLimit(Number.POSITIVE_INFINITY, () => 0),
       metrics: { hotKeys: { read: nothing }, read: nothing },
       onHeldUp: (_: Connection, ms: number) => (this.heldUpMs += ms),
     } as unknown as ConnectionPorts;

@@ -87,13 +87,9 @@ export class CollectionKey {
   ): Promise<number> {
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
     if (records.length === 0) return 0;
-    const { ttlMs, metadata, write, bytesMax } = this.ports;
-    checkMemberCount(records.length, EDIT_MEMBERS_MAX);
+    const { ttlMs, metadata, write } = this.ports;
     const members = packRecords(this.#kind, records);
-    if (members.length > bytesMax()) {
-      const message = `A collection may have at most ${bytesMax()} bytes, received ${members.length} bytes`;
-      throw new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
-    }
+    this.#checkSize(members.length);
     return Number(await write({ type: "edit", operation, members, by, ttlMs, metadata }, given));
   }
 
@@ -106,17 +102,36 @@ export class CollectionKey {
     );
   }
 
+  /** Encodes the items of one edit. Stops at the first that makes it too large. */
+  encodeAll<T>(items: readonly T[], encode: (item: T) => MemberRecord): readonly MemberRecord[] {
+    checkMemberCount(items.length, EDIT_MEMBERS_MAX);
+    let bytes = 0;
+    return items.map((item) => {
+      const record = encode(item);
+      bytes += record[0].length + record[1].length;
+      this.#checkSize(bytes);
+      return record;
+    });
+  }
+
+  /** Encodes one member, or an array or Set of members, without values or scores. */
+  bareRecords(members: unknown): readonly MemberRecord[] {
+    const list: unknown[] = Array.isArray(members) || members instanceof Set ? [...members] : [members];
+    return this.encodeAll(list, (member) => [encodeMember(member), NO_PAYLOAD]);
+  }
+
+  #checkSize(bytes: number): void {
+    const bytesMax = this.ports.bytesMax();
+    if (bytes <= bytesMax) return;
+    const message = `A collection may have at most ${bytesMax} bytes, received at least ${bytes} bytes`;
+    throw new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
+  }
+
   async remove(members: unknown, options: unknown): Promise<number> {
-    return this.edit("remove", bareRecords(members), options);
+    return this.edit("remove", this.bareRecords(members), options);
   }
 
   async increment(member: unknown, by: unknown, options: unknown): Promise<number> {
     return this.edit("increment", [[encodeMember(member), NO_PAYLOAD]], options, checkIncrement(by));
   }
-}
-
-/** Encodes one member, or an array or Set of members, as collection entries without values or scores. */
-export function bareRecords(members: unknown): MemberRecord[] {
-  const list: unknown[] = Array.isArray(members) || members instanceof Set ? [...members] : [members];
-  return list.map((member) => [encodeMember(member), NO_PAYLOAD]);
 }

@@ -2,7 +2,7 @@
 
 import { isRecord } from "../../../base/is-record.ts";
 import { TRACED_COLLECTION_CALLS } from "../../../base/traced-calls.ts";
-import { fieldOf, type MemberRecord } from "../../../core/collections/collection-format.ts";
+import { fieldOf } from "../../../core/collections/collection-format.ts";
 import { byRanks } from "../../../core/collections/selection.ts";
 import { invalidArgument, type ReadOptions, type WriteOptions } from "../../calls/arguments.ts";
 import { traceCalls } from "../../calls/diagnostics.ts";
@@ -51,7 +51,7 @@ export class Hash<T extends object = Record<string, unknown>> {
       throw invalidArgument("fields", "a field's name, or an object of fields", first);
     const fields = isOne ? [[first, second]] : Object.entries(first);
     const { encode } = this.#key.ports;
-    const records = fields.map(([field, value]): MemberRecord => [encodeMember(field), encode(value)]);
+    const records = this.#key.encodeAll(fields, ([field, value]) => [encodeMember(field), encode(value)]);
     return this.#key.edit("put", records, isOne ? third : second);
   }
 

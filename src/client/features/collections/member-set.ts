@@ -5,7 +5,7 @@ import { byRanks } from "../../../core/collections/selection.ts";
 import type { ReadOptions, WriteOptions } from "../../calls/arguments.ts";
 import { traceCalls } from "../../calls/diagnostics.ts";
 import { decodeMember, type Member } from "../../values/collection-value.ts";
-import { bareRecords, type CollectionKey } from "./collection-key.ts";
+import type { CollectionKey } from "./collection-key.ts";
 
 /**
  * A set, from {@link Cache.setOf}. Every change is atomic and is applied once. Calls reject with
@@ -26,7 +26,7 @@ export class MemberSet<M extends Member = string> {
 
   /** Adds members, and returns how many of them are new. */
   async add(members: M | readonly M[] | ReadonlySet<M>, options?: WriteOptions): Promise<number> {
-    return this.#key.edit("put", bareRecords(members), options);
+    return this.#key.edit("put", this.#key.bareRecords(members), options);
   }
 
   /** Removes members, and returns how many existed. Removing the last member deletes the key. */

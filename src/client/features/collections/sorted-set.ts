@@ -1,7 +1,7 @@
 // The public API of a sorted set: members that are ordered by their scores, under one key.
 
 import { TRACED_COLLECTION_CALLS } from "../../../base/traced-calls.ts";
-import { type MemberRecord, scorePayload } from "../../../core/collections/collection-format.ts";
+import { scorePayload } from "../../../core/collections/collection-format.ts";
 import {
   boundOf,
   byRankOf,
@@ -76,9 +76,10 @@ export class SortedSet<M extends Member = string> {
     const members: readonly (Record<string, unknown> | undefined)[] = isMany
       ? first
       : [{ member: first, score: second }];
-    const records = members.map(
-      (one): MemberRecord => [encodeMember(one?.member), scorePayload(checkScore(one?.score))],
-    );
+    const records = this.#key.encodeAll(members, (one) => [
+      encodeMember(one?.member),
+      scorePayload(checkScore(one?.score)),
+    ]);
     const given = checkOptions<AddScoreOptions>(isMany ? second : third, ADD_NAMES);
     const { ifHigher, ifLower, timeout, signal, write } = given;
     if (ifHigher && ifLower) throw invalidArgument("ifLower", "false if ifHigher is set", ifLower);

@@ -41,6 +41,15 @@ describe("The SDK", () => {
     expect([await user.get("name"), await cache.has("user")]).toEqual([undefined, false]);
   });
 
+  test("stops encoding the fields of a hash once they are too large", async () => {
+    const toJSON = vi.fn(() => "x".repeat(100_000));
+
+    const stored = cache.hash("huge").set(Object.fromEntries(range(600).map((field) => [field, { toJSON }])));
+
+    await expect(stored).rejects.toMatchObject({ code: "ERR_TOO_LARGE", applied: "no" });
+    expect(toJSON.mock.calls.length).toBeLessThan(30);
+  });
+
   test("adds, finds and removes the members of a set", async () => {
     const set = cache.setOf("online");
 

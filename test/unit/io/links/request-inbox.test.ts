@@ -22,6 +22,7 @@ function startNode() {
         link.waitedMs = waitedMs;
         nowMs += requests.length / 100;
       },
+      replyBytesOf: () => 0,
       hasRoom: () => link.hasRoom,
       rest(isPaused) {
         link.isPaused = isPaused;
@@ -35,7 +36,61 @@ function startNode() {
   return { connect, nowMs: () => nowMs };
 }
 
+/** Links whose requests are reads. Each byte of a frame is the size of a reply, in units of 100 kB. */
+function startReaders(count: number) {
+  const sharing = {
+    turns: new RoundRobinScheduler({ nowMs: () => 0 }),
+    unread: new OutputBufferLimit(30_000_000, () => 0),
+  };
+  return Array.from({ length: count }, () => {
+    const [sizes, started]: [number[], number[]] = [[], []];
+    const inbox = new RequestInbox(sharing, {
+      decode: (frame) =>
+        Array.from(frame, (size): Message => {
+          const id = sizes.push(size * 100_000) - 1;
+          return { kind: "get", id, key: "k", read: "one", want: "value", notAfter: 0 };
+        }),
+      handle: (requests) => started.push(...requests.map((request) => (request as { id: number }).id)),
+      replyBytesOf: (request) => sizes[(request as { id: number }).id]!,
+      hasRoom: () => true,
+      rest: () => {},
+    });
+    // Small reads first, after which a portion has its full length.
+    inbox.add(new Uint8Array(1_000));
+    started.length = 0;
+    return { inbox, started };
+  });
+}
+
 describe("RequestInbox", () => {
+  test("starts only a few large reads of a link until they are answered or refused", async () => {
+    const { inbox, started } = startReaders(1)[0]!;
+
+    inbox.add(new Uint8Array(128).fill(10));
+    await turn();
+    expect(started).toHaveLength(5);
+    inbox.noteReply({ kind: "cleared", id: started[0]! }, 10);
+    inbox.noteReply({ kind: "overloaded", ids: started.slice(1, 3), retryAfterMs: 1 }, 10);
+    await turn();
+
+    expect(started).toHaveLength(8);
+    inbox.clear();
+  });
+
+  test("starts no large read of any link while the node's limit is taken, but small ones", async () => {
+    const [light, ...heavy] = startReaders(41);
+    const startedCount = () => heavy.flatMap(({ started }) => started).length;
+
+    for (const { inbox } of heavy) inbox.add(new Uint8Array(128).fill(10));
+    await turn();
+    light!.inbox.add(new Uint8Array(3));
+    expect([startedCount(), light!.started.length]).toEqual([11, 3]);
+    heavy[0]!.inbox.clear();
+
+    await expect.poll(startedCount).toBe(12);
+    for (const { inbox } of heavy) inbox.clear();
+  });
+
   test("handles a light link's request at once while ten links have a backlog", async () => {
     const node = startNode();
     const light = node.connect();
