@@ -71,6 +71,12 @@ const PATCH_OFFSET_BYTES = 4;
 
 const NO_CHUNKS: readonly number[] = [];
 
+interface ChunkedValue {
+  readonly chunks: number[];
+  readonly inline: Uint8Array | undefined;
+  readonly storedBytes: number;
+}
+
 export interface Put {
   readonly slot: number;
   readonly hash: number;
@@ -84,6 +90,8 @@ export interface Put {
   readonly replaced: number;
   /** Bytes to append to the chunks of `replaced`. The entry's value is then only the new outline. */
   readonly patch?: Uint8Array | undefined;
+  /** Whether the record takes over the chunks of `replaced`. The entry's value is then only their head. */
+  readonly keepsChunks?: boolean;
 }
 
 /** Finds, reads, stores, moves and removes records by reference. */
@@ -370,7 +378,8 @@ export class RecordTable {
   put(put: Put): number {
     const { slot, hash, key, entry, replaced, patch } = put;
     const { value } = entry;
-    const appended = patch && this.#appendPatch(put, patch);
+    const appended =
+      put.keepsChunks === true ? this.#chunksOf(replaced) : patch && this.#appendPatch(put, patch);
     const isLarge = appended !== undefined || (value !== undefined && this.isLarge(value.length));
     const chunks = appended?.chunks ?? (isLarge ? this.#putChunks(put, value!, []) : NO_CHUNKS);
     const inline = isLarge ? appended?.inline : value;
@@ -420,13 +429,18 @@ export class RecordTable {
     return ref;
   }
 
-  /** Adds the patch to the chunks of the replaced record, and returns the parts of the new record. */
-  #appendPatch(put: Put, patch: Uint8Array): { chunks: number[]; inline: Uint8Array; storedBytes: number } {
-    const words = this.log.wordsOf(put.replaced);
-    const at = this.log.wordOf(put.replaced);
+  #chunksOf(ref: number): ChunkedValue {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
     const first = chunkReferencesAt(words, at);
     const chunks: number[] = [];
     for (let left = chunkCountAt(words, at); left > 0; left--) chunks.push(words[first + chunks.length]!);
+    return { chunks, inline: undefined, storedBytes: valueLengthAt(words, at) };
+  }
+
+  /** Adds the patch to the chunks of the replaced record, and returns the parts of the new record. */
+  #appendPatch(put: Put, patch: Uint8Array): ChunkedValue {
+    const { chunks } = this.#chunksOf(put.replaced);
     const last = this.#bytesOfChunk(chunks.at(-1)!);
     let tail = patch;
     if (patch.length > 0 && last.length + patch.length <= this.#pool.segmentBytes * TAIL_SHARE) {

@@ -17,7 +17,7 @@
 import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
-import { headerOf } from "../collections/collection-format.ts";
+import { compareBytes, headerOf } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
@@ -108,7 +108,7 @@ import type { StoreJournal } from "./store-journal.ts";
 import { StoreMemory } from "./store-memory.ts";
 import { StoredCollections } from "./stored-collections.ts";
 import type { StoredKind, UnevictableUsage } from "./unevictable-budget.ts";
-import { isValueHead } from "./value-head.ts";
+import { isValueHead, valueHeadOf } from "./value-head.ts";
 
 /** A hash slot with at most this many records is dropped at once. Larger ones are freed by a later scan. */
 const EAGER_DROP_MAX = 8;
@@ -668,8 +668,32 @@ export class SegmentStore implements Store {
     return kind === "owed" ? this.#memory.makeOwedRoom(valueBytes) : this.#memory.makeRoom(valueBytes);
   }
 
-  #storePatch({ slot, hash, entry, held }: Arrival, patch: Patch): MergeResult {
-    if (isValueHead(entry) && held !== 0 && isSameVersion(this.#table.versionOf(held), patch.base)) {
+  /** Stores a touch by a new record for the held chunks, unless it changes their metadata or their queue. */
+  #maybeKeepChunks({ slot, hash, entry, held }: Arrival): boolean {
+    const table = this.#table;
+    const { storedBytes } = table.lengthsOf(held);
+    if (!table.isLarge(storedBytes) || table.isPatched(held)) return false;
+    const prefix = table.valuePrefixOf(held);
+    const head = valueHeadOf(prefix, storedBytes);
+    if (head === undefined || prefix.format !== entry.format || compareBytes(head, entry.value!) !== 0)
+      return false;
+    const [key, dueMs] = [this.#key, entry.expiresAt];
+    const bytes = table.bytesFor(entry, { keyBytes: key.length, valueBytes: storedBytes, dueMs });
+    const { queue, uses } =
+      this.#unevictablePlaceOf(entry) ?? this.#placeOf({ slot, hash, entry, held }, false);
+    if (bytes > this.#memory.entryBytesMax || queue !== this.#log.queueOf(held)) return false;
+    table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced: held, keepsChunks: true });
+    return true;
+  }
+
+  #storePatch(arrival: Arrival, patch: Patch): MergeResult {
+    const { slot, hash, entry } = arrival;
+    const isTouch = isValueHead(entry);
+    const hasRoomForRecord = isTouch && this.#memory.makeRoom(0);
+    // Freeing memory may have moved or evicted the key's record.
+    const held = isTouch ? this.#table.find(slot, hash, this.#key) : arrival.held;
+    if (isTouch && held !== 0 && isSameVersion(this.#table.versionOf(held), patch.base)) {
+      if (hasRoomForRecord && this.#maybeKeepChunks({ slot, hash, entry, held })) return STORED;
       const { format, value } = bareValue(this.#collections.entryOf(held, entry.key));
       const whole = value && { ...entry, ...withMetadataOf(entry, { format, value }) };
       if (whole !== undefined) return this.#storeValue({ slot, hash, entry: whole, held });

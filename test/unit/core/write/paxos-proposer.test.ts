@@ -1,18 +1,19 @@
 // Tests Paxos writes with scripted message loss and delay. The simulator covers random interleavings.
 
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
 import { stampOf } from "../../../../src/core/cluster/hybrid-clock.ts";
 import type { ClientReply } from "../../../../src/core/messages/replies.ts";
-import type { Entry } from "../../../../src/core/messages/values.ts";
+import type { Change, Entry } from "../../../../src/core/messages/values.ts";
 import { FOUND_NOTHING } from "../../../../src/core/replica/compute-write-effect.ts";
 import { prepareChange, recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
 import { withDataVersion, withMetadata } from "../../../../src/core/shared/entry-metadata.ts";
 import { PROMISE_MS } from "../../../../src/core/shared/failover-timing.ts";
 import { BATCH_SEQ_MIN } from "../../../../src/core/store/entry.ts";
+import { ValueBuffers } from "../../../../src/core/store/value-buffers.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
@@ -215,6 +216,25 @@ describe("a read-modify-write", () => {
       expect(outcomeOf(trio.reply(id))).toBe(false);
       expect(trio.entryIn("b", key)?.value).toBeUndefined();
     });
+  });
+
+  test.each([
+    ["touch", { type: "touch", ttlMs: 60_000 }, true],
+    ["failed ifAbsent", { ...setTo("other"), condition: "absent" }, false],
+    ["failed ifVersion", { ...setTo("other"), condition: "version", ifVersion: 1 }, false],
+  ] as const)("copies no large value on any replica for a %s", (_, change, outcome) => {
+    const trio = exactTrio();
+    const [key, text] = [trio.keyOf("a"), "0123456789".repeat(5_000)];
+    for (const member of ["a", "b", "c"]) trio.put(member, number(text, 1, { key, format: 1 }));
+    const copies = vi.spyOn(ValueBuffers.prototype, "room");
+    onTestFinished(() => copies.mockRestore());
+
+    const id = trio.write(key, change as Change);
+
+    expect([outcomeOf(trio.reply(id)), copies.mock.calls]).toEqual([outcome, []]);
+    for (const held of ["a", "b", "c"].map((member) => trio.entryIn(member, key)))
+      expect([textIn(held), held!.expiresAt > 0]).toEqual([text, outcome]);
+    expect(copies).toHaveBeenCalled();
   });
 
   test("does not revive a write that a majority refused", () => {
