@@ -1,5 +1,5 @@
 // The size of a read's reply, before the read starts. A server must reserve room for it then: by the time
-// that replies show their size, hundreds of reads may have started (`io/flow-control/output-buffer-limit.ts`).
+// that replies show their size, hundreds of reads may have started (`output-buffer-limit.ts`).
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Store } from "../store/store.ts";

@@ -4,7 +4,7 @@
 // - The server pauses the connections that get large replies, and those that already have replies buffered.
 // - Connections that have read nothing for two seconds are closed, longest idle first, until there is room.
 //
-// A large read counts from its start (`core/read/reply-size.ts`). Any other large reply shows only afterwards,
+// A large read counts from its start (`core/read/reply-size.ts`). Other large replies show only afterwards,
 // so each connection can overshoot the limit by one of those.
 
 /** A larger reply always waits for its connection's turn, and gets none while the limit is exceeded. */
@@ -13,7 +13,7 @@ export const LARGE_REPLY_BYTES = 64 * 1024;
 const COPIES_IN_FLIGHT = 3;
 
 /** While a server's buffered replies exceed their limit, a client that reads nothing this long is closed. */
-const GRACE_MS = 2_000;
+const UNREAD_GRACE_MS = 2_000;
 
 export interface Reader {
   terminate(reason: string): void;
@@ -60,7 +60,7 @@ export class OutputBufferLimit {
   isFull(): boolean {
     while (this.#bytes + COPIES_IN_FLIGHT * this.#reservedBytes > this.#bytesMax) {
       const [oldest] = this.#readers;
-      if (oldest === undefined || this.#nowMs() - oldest[1].sinceMs < GRACE_MS) return true;
+      if (oldest === undefined || this.#nowMs() - oldest[1].sinceMs < UNREAD_GRACE_MS) return true;
       const [reader] = oldest;
       this.setBuffered(reader, 0);
       reader.terminate("slow reader");

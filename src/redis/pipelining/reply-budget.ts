@@ -88,7 +88,7 @@ export class ReplyBudget implements Step, Reader {
     this.#hold(-call.heldBytes);
   }
 
-  /** Notes that the socket has been given `addedBytes` of replies, and has `bufferedBytes` of any kind left. */
+  /** Notes that the socket was given `addedBytes` of replies, and has `bufferedBytes` of any kind left. */
   noteSocket({ addedBytes, bufferedBytes }: Record<"addedBytes" | "bufferedBytes", number>): void {
     const wasLarge = this.#unsentBytes > LARGE_REPLY_BYTES;
     // Push messages have their own limit, unless reserved replies wait behind them.

@@ -72,7 +72,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     links.outputBytesMax.client - VALUE_BYTES_MAX_DEFAULT,
     links.readerStallMs,
   ],
-  "large responses that are begun or unread, at each port": [links.unreadBytesMax, "io GRACE_MS"],
+  "large responses that are begun or unread, at each port": [links.unreadBytesMax, "io UNREAD_GRACE_MS"],
   // This limit is an option, whose default is checked in tables.test.ts.
   "connections per node, including Redis clients": [],
   "unauthenticated connections": ["server UNAUTHENTICATED_PER_ADDRESS_MAX", links.handshakesMax],
