@@ -1,4 +1,4 @@
-// The arguments and the result of `rateLimit`. The key's replicas decide the call (`core/shared/token-bucket.ts`).
+// The arguments and the result of `rateLimit`, which replicas decide (`core/shared/token-bucket.ts`).
 
 import { type BucketRule, fillMs, partsPerToken } from "../../core/shared/token-bucket.ts";
 import { type CallOptions, checkDuration, invalidArgument, type Ttl } from "./arguments.ts";
