@@ -111,10 +111,12 @@ export interface KeyLocation {
  */
 export class Cache<V = unknown> {
   static {
-    traceCalls(Cache.prototype, { methods: TRACED_CALLS }, (cache, key) =>
+    // biome-ignore lint/complexity/noThisInStatic: tsc replaces the name by an alias that is still undefined.
+    const { prototype } = this;
+    traceCalls(prototype, { methods: TRACED_CALLS }, (cache, key) =>
       typeof key === "string" ? cache.#context.prefix + key : undefined,
     );
-    Object.defineProperty(Cache.prototype, GET_DEFAULT_TTL_MS, {
+    Object.defineProperty(prototype, GET_DEFAULT_TTL_MS, {
       value(this: Cache): number {
         return this.#context.keep.ttlMs;
       },
