@@ -196,6 +196,19 @@ test("getOrSetMany refreshes rows ahead of their expiry, so that a frequent read
   expect(misses).toBe(2);
 });
 
+test("getOrSetMany refreshes the rows of a popular list together, ahead of their expiry", async () => {
+  const { own } = await startScene();
+  const { queries, load } = source(200);
+
+  await own(async (cache) => {
+    for (let count = 0; count < 150; count++)
+      await Promise.all([cache.getOrSetMany(keysOf(40), load, "2s"), sleep(20)]);
+  });
+
+  expect(queries.length).toBeGreaterThan(1);
+  expect(queries.map(({ length }) => length)).toEqual(queries.map(() => 40));
+});
+
 describe("getOrSetMany beside other callers", () => {
   test("shares each key's load with the lists and getOrSet calls of its client", async () => {
     const { own } = await startScene();

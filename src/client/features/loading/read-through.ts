@@ -182,6 +182,8 @@ export class ReadThrough {
       const isPatient = list.isPatient === true && !replies.some((reply) => reply instanceof CacheError);
       const wallMs = this.#driver.wallMs();
       const clock = (): number => wallMs;
+      // With a draw for each key, rows that were loaded together would be refreshed a few at a time.
+      const draw = Math.random();
       const spentMsOfMisses = new Map<string, number>();
       const due: string[] = [];
       const values = replies.map((reply, index) => {
@@ -189,7 +191,7 @@ export class ReadThrough {
         list.stats.read(isHit(reply));
         if (!isHit(reply))
           spentMsOfMisses.set(key, spentOn(reply, read, { timeoutMs: list.timeoutMs, isPatient }));
-        else if (isDueToRenew(reply, clock)) due.push(key);
+        else if (isDueToRenew(reply, clock, draw)) due.push(key);
         return isHit(reply) ? this.#valueOf(reply) : undefined;
       });
       if (spentMsOfMisses.size === 0) list.onHit?.();
@@ -335,9 +337,9 @@ function isHit(reply: Read): reply is GetReply & { readonly found: true } {
   return reply !== undefined && !(reply instanceof CacheError) && reply.found;
 }
 
-function isDueToRenew(reply: GetReply, wallMs: () => number): boolean {
+function isDueToRenew(reply: GetReply, wallMs: () => number, draw?: number): boolean {
   if (reply.expiresAt === 0 || !hasMetadata(reply.format, reply.value)) return false;
-  return freshUntil(reply) - wallMs() < -Math.log(Math.random()) * loadMsOf(reply.value);
+  return freshUntil(reply) - wallMs() < -Math.log(draw ?? Math.random()) * loadMsOf(reply.value);
 }
 
 /** A claim that waits at the node follows one that did not, and must not hold up the key's writes. */
