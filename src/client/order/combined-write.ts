@@ -56,9 +56,7 @@ export interface Combination {
 export function isCombinable(step: Step): boolean {
   if (step.kind !== "write") return step.kind === "get" || step.kind === "take";
   const { change } = step;
-  // A range's members are not named, so a draft lacks them.
-  if (change.type === "edit")
-    return change.operation !== "removeRange" && change.members.length <= EDIT_BYTES_MAX;
+  if (change.type === "edit") return change.members.length <= EDIT_BYTES_MAX;
   return ["set", "delete", "touch", "increment", "rateLimit"].includes(change.type);
 }
 
@@ -70,7 +68,7 @@ export function combine(steps: readonly Step[], ports: CombiningPorts): Combinat
   const limited = steps.findIndex(rateLimitOf);
   if (limited > 0) return combine(steps.slice(0, limited), ports);
   if (limited === 0) {
-    const changes = leadingRateLimits(steps, (index) => ports.isClear(index, undefined));
+    const changes = leadingRateLimits(steps);
     return changes.length > 1 ? { count: changes.length, run: () => takeAll(changes, ports) } : undefined;
   }
   if (isPlainSet(steps[0]!)) {
@@ -210,7 +208,10 @@ async function compareAndSet(steps: readonly Step[], ports: CombiningPorts): Pro
     const change = draft?.change();
     if (change === undefined) {
       if (isReserved) ports.write({ type: "reserve", holdMs: CANCEL_RESERVATION_MS }).catch(() => undefined);
-      return replies;
+      const [first] = steps;
+      // The trim of a set that is too large to read must not make all calls behind it run one by one.
+      const isTooLarge = replies.length === 0 && first?.kind === "write" && needsAllMembers(first);
+      return isTooLarge ? [await ports.write(first.change)] : replies;
     }
     if (outcomeIn(await ports.write(change)) !== false) return replies;
   }

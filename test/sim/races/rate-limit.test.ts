@@ -117,3 +117,23 @@ test("rateLimit fails at once with ERR_UNSUPPORTED while any node runs the previ
   await restart(PROTOCOL_MAX);
   expect(await own(takeAll)).toMatchObject(range(90).map(() => ({ allowed: true })));
 });
+
+test("rateLimit calls on one key share writes when invalidations of other tags lie between them", async () => {
+  const { own, msOf } = await startScene();
+  const burst = (cache: Cache, key: string, tagOf: (index: number) => string) =>
+    Promise.all(
+      range(1_000).map(async (index) => {
+        if (index % 5 === 0) cache.invalidateTags(tagOf(index)).catch(() => undefined);
+        return (await cache.rateLimit(key, { limit: 100, per: "1h" })).allowed;
+      }),
+    );
+  await own((cache) => cache.view("v:", { tags: ["own"] }).rateLimit("k", { limit: 100, per: "1h" }));
+
+  const tookMs = await msOf(async () => {
+    expect(await own((cache) => burst(cache, "k", String))).toEqual(range(1_000).map((index) => index < 100));
+  });
+  const reset = await own((cache) => burst(cache, "v:k", (index) => (index === 500 ? "own" : "other")));
+
+  expect(tookMs).toBeLessThan(100);
+  expect(reset).toEqual(range(1_000).map((index) => index < 99 || (index >= 500 && index < 600)));
+});

@@ -21,6 +21,7 @@ import {
   packSelection,
   parseSelected,
   parseSelection,
+  rangeOf,
 } from "../../../core/collections/selection.ts";
 import type { GetReply } from "../../../core/messages/replies.ts";
 import {
@@ -119,10 +120,20 @@ export class CollectionDraft implements Draft {
 
   #edit(edit: CollectionEdit): CallReply | undefined {
     if (kindOf(edit.members) !== this.#known.kind) return undefined;
+    const members = edit.operation === "removeRange" ? this.#inRange(edit.members) : membersIn(edit.members);
+    if (members === undefined) return undefined;
     const outcome = applyEdit(this.#known, edit, LIMITS);
     if (typeof outcome === "object") return undefined;
-    if (outcome !== false) this.#edited.push(...membersIn(edit.members));
+    if (outcome !== false) for (const member of members) this.#edited.push(member);
     return { kind: "written", id: 0, outcome };
+  }
+
+  /** Copies of the members that a range selects; `undefined` unless all members are known. */
+  #inRange(select: Uint8Array): Uint8Array[] | undefined {
+    const [selection] = parseSelection(this.#known.kind, select) ?? [];
+    if (selection === undefined || this.#unknownCount > 0) return undefined;
+    const [from, to] = rangeOf(this.#known, selection);
+    return Array.from({ length: to - from }, (_, index) => new Uint8Array(this.#known.member(from + index)));
   }
 
   change(): Change | undefined {
@@ -159,7 +170,7 @@ export function selectionFor(steps: readonly Step[], wallMs: number): Uint8Array
   for (const step of steps) {
     if (step.kind === "write" && step.change.type === "edit") {
       kind ??= kindOf(step.change.members);
-      members.push(...membersIn(step.change.members));
+      if (!needsAllMembers(step)) members.push(...membersIn(step.change.members));
     } else if (step.kind === "get" && step.select !== undefined && !needsAllMembers(step)) {
       // The first record of a selection has its type.
       members.push(...membersIn(step.select).slice(1));
@@ -168,8 +179,9 @@ export function selectionFor(steps: readonly Step[], wallMs: number): Uint8Array
   return kind && packSelection(kind, byMembers(members), wallMs);
 }
 
-/** Whether the call is a read that depends on members which it does not name. */
+/** Whether the call depends on members which it does not name. */
 export function needsAllMembers(step: Step): boolean {
+  if (step.kind === "write") return step.change.type === "edit" && step.change.operation === "removeRange";
   if (step.kind !== "get" || step.get.want === "exists") return false;
   const kind = step.select && kindOf(step.select);
   const [selection] = (kind && parseSelection(kind, step.select!)) ?? []; // only a selection has a kind
