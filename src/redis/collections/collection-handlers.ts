@@ -15,7 +15,7 @@ import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
 import { type CollectionCommand, keyHandlerOf, type ReadCommand } from "./collection-command-runner.ts";
 import { maybeWritePart } from "./partial-write.ts";
-import { checkSourceSizes } from "./source-size-limit.ts";
+import { checkSourceSizes, checksSourceSizes } from "./source-size-limit.ts";
 
 /** A longer command runs as a transaction, so that applying it does not use up the time of a Paxos round. */
 const NATIVE_ARGUMENTS_MAX = 32_768;
@@ -59,8 +59,7 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
       void context.session.drained().then(() => edits.leave(LARGE_READS));
     });
   };
-  return (call, context) =>
-    (call.spec.lastKey < 0 || call.spec.keyCountAt > 0 ? checkAndRun : run)(call, context);
+  return (call, context) => (checksSourceSizes(call.spec) ? checkAndRun : run)(call, context);
 }
 
 /**

@@ -7,7 +7,7 @@ import type { Call } from "../calls/command-call.ts";
 import type { Services } from "../calls/command-context.ts";
 import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Answer } from "../keyspace/keyspace.ts";
-import { keyIndexes } from "../protocol/command-table.ts";
+import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 
@@ -18,7 +18,14 @@ const OPENED_BYTES_MAX = 16 * 1024 * 1024;
 /** This many values fit within the limit on bytes, so their sizes are not read first. */
 const UNCHECKED_KEYS_MAX = 2;
 
+const COLLECTION_GROUPS: readonly string[] = ["list", "set", "sorted-set"];
+
 type Size = Pick<Header, "count" | "byteLength">;
+
+/** Whether the command reads any number of collections. */
+export function checksSourceSizes({ group, lastKey, keyCountAt }: CommandSpec): boolean {
+  return COLLECTION_GROUPS.includes(group) && (lastKey < 0 || keyCountAt > 0);
+}
 
 /** Returns the total bytes of the collections. @throws {CommandError} if they are past the limit */
 export function checkTotalSize(sizes: readonly Size[], valueBytesMax: number): number {
