@@ -50,6 +50,8 @@ export class OrderedCall implements Waiter {
   isRepaired = false;
   /** The ID of its last request; 0 if it has none, or that is in a batch of reads. */
   callId = 0;
+  /** Whether an earlier call has used up some of its timeout. */
+  hasWaited = false;
   /** Its place in `WaitingCalls`; -1 if it is not there. */
   waitingIndex = -1;
   /** `undefined` for a read that has not waited: its timeout starts with its batch. */

@@ -21,7 +21,7 @@ import { CallOrder, dependsOnEntry, type EntryTags, type Subject } from "../core
 import { isRemoval } from "../core/order/failed-removals.ts";
 import { type Step, tagsIn } from "../core/order/step.ts";
 import { tooManyCalls } from "../core/requests/queued-calls.ts";
-import { closedError, withApplied } from "../driver/call-errors.ts";
+import { amended, closedError, withApplied } from "../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
 import { type CallResult, type Scheduling, SingleWaiter, type Waiter } from "../driver/waiters.ts";
 import { type Group, groupBehind } from "./call-group.ts";
@@ -178,6 +178,7 @@ export class OrderedCalls {
   #wait(call: OrderedCall): void {
     // The client's core times the other calls, which have a request in flight.
     if (call.isSettled || call.isOverdue) return;
+    call.hasWaited ||= call.phase === "waiting";
     if (call.phase === "waiting" || call.phase === "combined") this.#waiting.add(call);
   }
 
@@ -222,7 +223,7 @@ export class OrderedCalls {
 
   readonly #onResult = (call: OrderedCall, result: CallResult, address: string | undefined): void => {
     if (call.phase === "checking") this.#checked(call, result);
-    else this.#end(call, result, address);
+    else this.#end(call, call.hasWaited ? withWaitExplained(result) : result, address);
     this.#startReady();
   };
 
@@ -357,4 +358,11 @@ export class OrderedCalls {
         : result;
     if (!call.isOverdue) call.caller.settle(outcome, address);
   }
+}
+
+/** A request's error names only the time that was left for it. */
+function withWaitExplained(result: CallResult): CallResult {
+  if (!(result instanceof CacheError) || result.code !== "ERR_TIMEOUT") return result;
+  const wait = "Before that, it waited for an earlier call of this client that concerns the same key";
+  return amended(result, { message: `${result.message}. ${wait}` });
 }

@@ -203,6 +203,17 @@ test("invalidateTags calls of one turn share their requests, and each removes it
   expect(await other((cache) => cache.getMany([...keys, "kept"]))).toEqual([...keys.map(() => undefined), 1]);
 });
 
+test("a write that times out after its turn has come says that it waited", async () => {
+  const { own, cutOwn } = await startScene();
+  cutOwn();
+
+  const messages = await own((cache) =>
+    Promise.all([200, 210].map((timeout) => cache.set("k", 1, { timeout }).catch(({ message }) => message))),
+  );
+
+  expect(messages.map((message) => message.includes("waited for an earlier call"))).toEqual([false, true]);
+});
+
 test("an aborted call that waits is not applied, and the next one runs", async () => {
   const { own } = await startScene();
   const abort = new AbortController();
