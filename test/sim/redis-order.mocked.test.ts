@@ -235,6 +235,17 @@ describe.each([
   });
 });
 
+test("EVALs of many connections are sent to the thread at most three times each if they read undeclared keys", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const script = "redis.call('set', ARGV[1], redis.call('incr', KEYS[1]), 'nx')";
+  const calls = Array.from({ length: 40 }, (_, index) =>
+    send(port.connect(), ["eval", script, "1", "id", `job${index}`]),
+  );
+
+  expect((await port.finish(Promise.all(calls))).join("")).not.toMatch(/^-/m);
+  expect(port.scriptRuns).toBeLessThanOrEqual(3 * calls.length);
+});
+
 test.each([
   ["in the default mode", false, (index: number) => [["incr", `k${index}`]], true],
   ["in the unordered mode, if it writes one key", true, () => [["incr", "k"]], true],

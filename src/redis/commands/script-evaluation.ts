@@ -57,6 +57,8 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
   readonly #seed = Math.floor(Math.random() * 2 ** 31);
   /** Its result from a chain, which holds for that view only. */
   #ahead: { readonly view: KeyView; readonly result: Ended } | undefined;
+  /** Whether a chain has ended before this script. It then travels alone, so it is sent in vain only once. */
+  #wasSkipped = false;
 
   constructor(call: Call, context: Context, options: EvaluationOptions) {
     const { script, names } = options;
@@ -80,7 +82,7 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
     let problem = await this.#inputs.begin(view);
     this.#call.valueBytes = this.#inputs.valueBytes;
     for (let round = 0; problem === undefined && round < DISCOVERIES_MAX; round++) {
-      const followers = round === 0 && mayChain(entries) ? followersIn(later) : [];
+      const followers = round === 0 && mayChain(entries) ? this.#followersIn(later) : [];
       const result = await this.#runChain(followers, { view, context, inputs });
       if (result.kind !== "missing") return this.#apply(result, view, readBefore);
       const countReceivers = async (key: string): Promise<void> => {
@@ -93,6 +95,16 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
     }
     const advice = `(the limit is about ${DISCOVERIES_MAX}): pass them in KEYS`;
     return problem ?? new ErrorReply(`ERR the script reads too many undeclared keys ${advice}`);
+  }
+
+  /** The scripts at the front of the jobs. */
+  #followersIn(later: readonly AtomicRun<unknown>[]): readonly ScriptEvaluation[] {
+    const followers: ScriptEvaluation[] = [];
+    for (const job of this.#wasSkipped ? [] : later) {
+      if (!(job instanceof ScriptEvaluation) || job.#wasSkipped || followers.length === FOLLOWERS_MAX) break;
+      followers.push(job);
+    }
+    return followers;
   }
 
   async #runChain(
@@ -113,6 +125,7 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
     for (const [index, result] of results.entries()) {
       isUnbroken &&= result.kind !== "missing";
       if (isUnbroken) followers[index]!.#ahead = { view, result: result as Ended };
+      else followers[index]!.#wasSkipped = true;
     }
     return own!; // the chain begins with this script
   }
@@ -148,14 +161,4 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
       view.whenDone(() => pubSub.publish(channel, payload, isSharded));
     return new RawReply(result.reply);
   }
-}
-
-/** The scripts at the front of the jobs. */
-function followersIn(later: readonly AtomicRun<unknown>[]): readonly ScriptEvaluation[] {
-  const followers: ScriptEvaluation[] = [];
-  for (const job of later) {
-    if (!(job instanceof ScriptEvaluation) || followers.length === FOLLOWERS_MAX) break;
-    followers.push(job);
-  }
-  return followers;
 }
