@@ -14,7 +14,7 @@ import { errorOf } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
 import { type CollectionCommand, keyHandlerOf, type ReadCommand } from "./collection-command-runner.ts";
-import { maybeWritePart } from "./partial-write.ts";
+import { writePart } from "./partial-write.ts";
 import { checkSourceSizes, checksSourceSizes } from "./source-size-limit.ts";
 
 /** A longer command runs as a transaction, so that applying it does not use up the time of a Paxos round. */
@@ -42,8 +42,8 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
       if (answer.kind === "written") return native.reply(Number(answer.outcome));
       if (answer.kind === "failed" && !needsTransaction(answer)) return writeError(answer);
     }
-    const ended = isNative && command.part ? await maybeWritePart(command, call, context) : undefined;
-    return ended === undefined ? runAsTransaction(onKeyspace, call, context) : ended.reply;
+    const writeWhole = (): Promise<Reply> => runAsTransaction(onKeyspace, call, context);
+    return isNative ? writePart({ command, writeWhole }, call, context) : writeWhole();
   };
   const run: Handler = (call, context) =>
     call.keyspace.isPrivateView ? onKeyspace(call, context) : write(call, context);

@@ -1,5 +1,8 @@
 // Runs a write of a few members of a large collection on those members alone. It reads them, and stores the
 // difference if the collection still has that version. A transaction would decode the whole collection.
+//
+// Each such write takes rounds of its own, whereas waiting transactions share their decoding and their
+// rounds. So the more commands wait for a key, the larger its collection must be.
 
 import { Collection } from "../../core/collections/collection.ts";
 import { headerOf } from "../../core/collections/collection-format.ts";
@@ -16,8 +19,8 @@ import type { Reply } from "../protocol/reply.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 import { type CollectionCommand, CommandKeys, type Part } from "./collection-command-runner.ts";
 
-/** Decoding a smaller collection costs less than a round between nodes, and transactions share theirs. */
-const COLLECTION_BYTES_MIN = 32 * 1024;
+/** Decoding fewer bytes for each command costs less than a round between nodes. */
+const BYTES_PER_COMMAND_MIN = 32 * 1024;
 const MEMBERS_MAX = 1_024;
 /** After this many conflicts, a transaction takes over. */
 const ROUNDS_MAX = 4;
@@ -25,14 +28,35 @@ const ROUNDS_MAX = 4;
 /** `undefined` if nothing was written, and the command must run as a transaction. */
 type Ended = { readonly reply: Reply; readonly isWritten?: true } | undefined;
 
-export async function maybeWritePart(
-  command: CollectionCommand,
+interface PartialWrite {
+  readonly command: CollectionCommand;
+  readonly part: Part;
+}
+
+/** Runs the command on its members alone if that is possible and cheaper, and otherwise by `writeWhole`. */
+export async function writePart(
+  { command, writeWhole }: { readonly command: CollectionCommand; writeWhole(): Promise<Reply> },
   call: Call,
   context: Context,
-): Promise<Ended> {
-  const { edits, keyspace, localSize, wallMs } = context.services;
+): Promise<Reply> {
+  const { edits, wallMs } = context.services;
   const part = command.part?.(call, wallMs());
-  if (part === undefined || !isSmall(part)) return undefined;
+  if (part === undefined || !isSmall(part)) return writeWhole();
+  const key = call.key(1);
+  const { partWriters } = edits;
+  partWriters.set(key, (partWriters.get(key) ?? 0) + 1);
+  try {
+    const ended = await maybeWritePart({ command, part }, call, context);
+    return ended === undefined ? await writeWhole() : ended.reply;
+  } finally {
+    const count = partWriters.get(key)! - 1; // it includes this command
+    if (count === 0) partWriters.delete(key);
+    else partWriters.set(key, count);
+  }
+}
+
+async function maybeWritePart(write: PartialWrite, call: Call, context: Context): Promise<Ended> {
+  const { edits, keyspace, localSize } = context.services;
   const key = call.key(1);
   let bytes = localSize(key);
   if (bytes === undefined) {
@@ -40,12 +64,15 @@ export async function maybeWritePart(
     if (outline.kind === "failed") return { reply: errorOf(outline, true) };
     bytes = headerOf(outline as Got)?.byteLength ?? 0;
   }
-  if (bytes < COLLECTION_BYTES_MIN) return undefined;
+  const isCheaper = (): boolean => bytes >= BYTES_PER_COMMAND_MIN * edits.partWriters.get(key)!;
+  if (!isCheaper()) return undefined;
   await new Promise<void>((resolve) => edits.enter(key, resolve));
   try {
+    // More commands may have arrived meanwhile.
+    if (!isCheaper()) return undefined;
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const reserved = round === 0 ? [] : await reserve(keyspace, [key]);
-      const ended = await attempt({ command, part, round }, call, context);
+      const ended = await attempt({ ...write, round }, call, context);
       // A write ends its key's reservation.
       if (ended === "conflict" || !ended?.isWritten) release(keyspace, reserved);
       if (ended !== "conflict") return ended;
@@ -62,11 +89,7 @@ function isSmall({ selection: { type, operands, count } }: Part): boolean {
 }
 
 async function attempt(
-  {
-    command,
-    part,
-    round,
-  }: { readonly command: CollectionCommand; readonly part: Part; readonly round: number },
+  { command, part, round }: PartialWrite & { readonly round: number },
   call: Call,
   context: Context,
 ): Promise<Ended | "conflict"> {

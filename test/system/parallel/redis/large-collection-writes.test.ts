@@ -3,6 +3,7 @@
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
 import type { EmbeddedNode } from "../../../../src/index.ts";
+import { CoreKeyspace } from "../../../../src/redis/keyspace/keyspace.ts";
 import { KeyView } from "../../../../src/redis/keyspace/transaction-view.ts";
 import type { RawRedis } from "../../../support/raw-redis.ts";
 import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../../../support/redis-nodes.ts";
@@ -112,4 +113,15 @@ test("RPOP deletes a large list when it takes all its elements", async () => {
 
   expect(bulkStrings(await run(redis, "whole", ["rpop", "1020"]))).toEqual(MEMBERS.toReversed());
   expect(await run(redis, "whole", ["exists"])).toBe(":0\r\n");
+});
+
+test("RPOPs of many clients share their writes when they wait for one large list", async () => {
+  const connections = await Promise.all(Array.from({ length: 40 }, () => dial(nodes[0]!)));
+  await run(connections[0]!, "busy", FILLS.list);
+  const written = vi.spyOn(CoreKeyspace.prototype, "write");
+
+  const popped = await Promise.all(connections.map((redis) => run(redis, "busy", ["rpop"])));
+
+  expect(popped.flatMap(bulkStrings).sort()).toEqual(MEMBERS.slice(-40).sort());
+  expect(written.mock.calls.length).toBeLessThan(connections.length / 2);
 });
