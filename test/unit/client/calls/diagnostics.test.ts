@@ -67,7 +67,7 @@ test("every method of Cache and its collections is traced, unless it sends nothi
     "sortedSet.": view.sortedSet("k"),
   };
   const local = ["constructor", "view", "stats", "hash", "setOf", "sortedSet", "locate", "topology", "close"];
-  const untraced = [...local, "keys", "watch", "subscribe", "election"];
+  const untraced = [...local, "namespace", "keys", "watch", "subscribe", "election"];
 
   const called: string[] = [];
   for (const [prefix, target] of Object.entries(targets)) {
