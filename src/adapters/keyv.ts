@@ -143,7 +143,7 @@ export class KeyvRinghold extends EventEmitter {
   async *iterator<Value>(): AsyncGenerator<[key: string, value: Value], void> {
     const prefix = this.#prefix();
     for await (const [key, value] of this.#store.entries<Value>(prefix)) {
-      yield [this.#isKeyv6 ? key.slice(prefix.length) : key, value];
+      yield [this.#isKeyv6 ? key.slice(prefix.length) : this.#forms.givenKey(key, prefix), value];
     }
   }
 

@@ -31,6 +31,11 @@ export class KeyForms {
     if (this.#hasBareKeys ? this.#prefixed.has(prefix + key) : isSet) throw ambiguityError(prefix);
     return prefix + key;
   }
+
+  /** Returns the form of an entry's key that {@link fullKey} accepts. */
+  givenKey(key: string, prefix: string): string {
+    return this.#hasBareKeys && !this.#prefixed.has(key) ? key.slice(prefix.length) : key;
+  }
 }
 
 function ambiguityError(prefix: string): CacheError {

@@ -233,6 +233,20 @@ test.runIf("useKeyPrefix" in new Keyv()).each([
   expect(await keyv.get(first)).toBe("one");
 });
 
+test.runIf("useKeyPrefix" in new Keyv())(
+  "KeyvRinghold deletes the keys that its iterator yields when useKeyPrefix is off",
+  async () => {
+    const options = { namespace: "listed", useKeyPrefix: false, throwOnErrors: true };
+    const keyv = new Keyv({ store: new KeyvRinghold(cache), ...options });
+    await keyv.set("listed:7", "one");
+    await keyv.set("8", "another");
+
+    for await (const [key] of keyv.iterator()) await keyv.delete(key);
+
+    expect([await keyv.get("listed:7"), await keyv.get("8")]).toEqual([undefined, undefined]);
+  },
+);
+
 test.each([
   ["serializer", (options) => new RingholdStore({ cache, ...options })],
   ["resetExpiryOnChange", (options) => new RateLimitStore({ cache, ...options })],
