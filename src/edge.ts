@@ -18,6 +18,7 @@ export async function connect(): Promise<object> {
     ...methods(SYNCHRONOUS_CALLS, refuse),
     ...Object.fromEntries(collections.map(([name, calls]) => [name, () => methods(calls, unsupported)])),
     view: () => cache,
+    namespace: () => cache,
     close: nothing,
     [Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose")]: nothing,
   };

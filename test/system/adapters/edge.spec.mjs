@@ -6,12 +6,12 @@ import { createCache } from "../../../dist/edge.js";
 
 const real = await connect(process.env.RINGHOLD_URL);
 await real.close();
-const edge = (await createCache()).view("a:");
+const edge = (await createCache()).namespace("n").view("a:");
 const COLLECTIONS = ["hash", "setOf", "sortedSet"];
 
 const callsOf = (object) =>
   Object.getOwnPropertyNames(Object.getPrototypeOf(object)).filter(
-    (name) => !["constructor", "view", "close", ...COLLECTIONS].includes(name),
+    (name) => !["constructor", "view", "namespace", "close", ...COLLECTIONS].includes(name),
   );
 
 test.each([["a cache", (cache) => cache], ...COLLECTIONS.map((name) => [name, (cache) => cache[name]("a")])])(
