@@ -27,7 +27,7 @@ const GOSSIP: Source = { path: "gossip", from: "node" };
 const KINDS = Object.keys(MESSAGE_ARBITRARIES) as Message["kind"][];
 const ADDED = [0, "later", null, [1, ["two"]], Uint8Array.of(3)];
 const GET: Message = { kind: "get", id: 1, key: "k", read: "one", want: "value", notAfter: 0 };
-/** Message kinds that this build does not know. The first is encoded in one byte, and the second needs more. */
+/** Message kinds that this build does not know. The first takes one byte, and the second more. */
 const UNKNOWN_KINDS = [112, 5_000];
 
 function sourceOf(kind: string): Source {
