@@ -5,7 +5,7 @@ import { PORT_MODES } from "../lib/redis-port.ts";
 import type { Comparison, Turn } from "./comparison.ts";
 import { eachRound, formatCost, formatFigure, medianOf, spread } from "./figures.ts";
 import { type OwnSide, type Runs, SIDE_TITLES } from "./method.ts";
-import { type PairedRuns, type SummaryLabel, type SummaryRow, summaryRow } from "./summary.ts";
+import { type PairedRuns, SUMMARY_LABELS, type SummaryLabel, type SummaryRow } from "./summary.ts";
 import type { Table } from "./table.ts";
 
 const PORT_HEAD = { port: "Redis port, relative", "port-unordered": "unordered" } as const;
@@ -26,21 +26,17 @@ export function costTable(subject: string, comparisons: readonly Comparison[]): 
   return { head: [...head, ...modes.map((mode) => PORT_HEAD[mode])], rows, note: noteOn(comparisons) };
 }
 
-/** Returns each side's median ratio in the comparisons with this title, as {@link costTable} prints it. */
+/** Returns the SDK's median ratio in the comparison with this title, as {@link costTable} prints it. */
 export function costSummary(
   label: SummaryLabel,
   title: string,
   comparisons: readonly Comparison[],
 ): SummaryRow {
-  const sideOf = (side: OwnSide): Comparison | undefined => find(comparisons, { title, side });
-  return summaryRow(
-    label,
-    (side) => pairOf(sideOf(side)),
-    (pair, side) => {
-      const cell = `${formatFigure(medianOf(ratiosOf(pair), Number))}×`;
-      return sideOf(side)?.own.warmUp?.isLevel === false ? `${cell} (still rising)` : cell;
-    },
-  );
+  const comparison = find(comparisons, { title, side: "Ringhold" });
+  const ratios = ratiosOf(pairOf(comparison));
+  const remark = comparison?.own.warmUp?.isLevel === false ? " (still rising)" : "";
+  const cell = ratios.includes(undefined) ? "aborted" : `${formatFigure(medianOf(ratios, Number))}×${remark}`;
+  return [SUMMARY_LABELS[label], cell, "1×"];
 }
 
 function find(

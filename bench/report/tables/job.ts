@@ -7,11 +7,11 @@ import {
   startApplication,
   startWorker,
 } from "../batch-job/callers.ts";
-import { failedOf, formatFigure, medianOf, spread, totalOf } from "../figures.ts";
+import { failedOf, spread, totalOf } from "../figures.ts";
 import { alternate, MAIN_SIDES, type MainSide, type Method, type Runs, type Side } from "../method.ts";
 import { keepTo } from "../overload/cores.ts";
 import { startServers } from "../servers.ts";
-import { type PairedRuns, summaryRow } from "../summary.ts";
+import { p99Cell, summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
 
 const JOBS: readonly Job[] = ["sets", "documents", "increments"];
@@ -38,7 +38,7 @@ export function jobTable(runs: ReadonlyMap<Job, Readonly<Record<Side, Runs<Resul
   return {
     head: ["job", "cache", "failed", "p50, ms", "p99, ms", "the job's keys a second"],
     rows: [...runs].flatMap(([job, bySide]) => MAIN_SIDES.map((side) => [job, side, ...cells(bySide[side])])),
-    summary: [summaryRow("job", (side) => ({ own: sets[side], peer: sets.Valkey }), summarize)],
+    summary: [summaryRow("job", { own: sets.Ringhold, peer: sets.Valkey }, p99Cell)],
   };
 }
 
@@ -50,12 +50,6 @@ function cells(runs: Runs<Result>): string[] {
     spread(runs, (run) => run.p99Ms),
     spread(runs, (run) => run.keysPerSecond) + (failedBatches > 0 ? `; ${failedBatches} batches failed` : ""),
   ];
-}
-
-function summarize({ own, peer }: PairedRuns<Result>): string {
-  const both = (runs: Runs<Result>): string =>
-    (["p50Ms", "p99Ms"] as const).map((name) => formatFigure(medianOf(runs, (run) => run[name]))).join(" / ");
-  return `${both(own)} against ${both(peer)}`;
 }
 
 interface Subject {

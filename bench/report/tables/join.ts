@@ -4,9 +4,9 @@ import { formatCount } from "../../../src/base/text/text-table.ts";
 import { startRedis } from "../../../src/benchmarks/rebalance/redis.ts";
 import { startRinghold } from "../../../src/benchmarks/rebalance/ringhold.ts";
 import { CHANGE_HEAD, type Change, CLUSTER, changeCells, measureChange } from "../cluster-change.ts";
-import { formatFigure, medianOf, spread } from "../figures.ts";
+import { spread } from "../figures.ts";
 import { alternate, MAIN_SIDES, type Method, type Runs, type Side } from "../method.ts";
-import { type PairedRuns, summaryRow } from "../summary.ts";
+import { p99Cell, summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
 
 const KEYS = 1_000_000;
@@ -28,13 +28,8 @@ export function joinTable(runs: Readonly<Record<Side, Runs<Change>>>, keys: numb
   return {
     head: [`${formatCount(keys)} keys`, "copies a second", ...CHANGE_HEAD],
     rows: MAIN_SIDES.map((side) => [side, spread(runs[side], rateOf), ...changeCells(runs[side])]),
-    summary: [summaryRow("join", (side) => ({ own: runs[side], peer: runs.Valkey }), summarize)],
+    summary: [summaryRow("join", { own: runs.Ringhold, peer: runs.Valkey }, p99Cell)],
   };
-}
-
-function summarize({ own, peer }: PairedRuns<Change>): string {
-  const [ownP99, peerP99] = [own, peer].map((runs) => formatFigure(medianOf(runs, (run) => run.p99Ms)));
-  return `${formatFigure(medianOf(own, rateOf) / medianOf(peer, rateOf))}×; p99 ${ownP99} ms against ${peerP99}`;
 }
 
 function rateOf(run: Change): number {

@@ -9,7 +9,7 @@ import { TIMEOUT_MS } from "../../lib/timeout.ts";
 import { failedOf, spread, totalOf } from "../figures.ts";
 import { alternate, type Method, OWN_SIDES, type Runs, SIDE_TITLES } from "../method.ts";
 import { startServers } from "../servers.ts";
-import { type PairedRuns, summaryRow } from "../summary.ts";
+import { summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
 
 /** An ordered Redis connection falls behind on cold nodes, and needs about 15 s to catch up. */
@@ -36,7 +36,7 @@ export function killTable(runs: Readonly<Record<Row, Runs<FailoverResult>>>): Ta
       failedOf(runs[side].map((run) => run?.warmUp)),
       ...effects(runs[side]),
     ]),
-    summary: [summaryRow("kill", (side) => ({ own: runs[side], peer: runs.Valkey }), summarize)],
+    summary: [summaryRow("kill", { own: runs.Ringhold, peer: runs.Valkey }, summarize)],
   };
 }
 
@@ -47,11 +47,11 @@ function effects(runs: Runs<FailoverResult>): string[] {
   return [failedOf(calm) + others, spread(calm, (run) => run.maxMs), spread(calm, (run) => run.disturbedMs)];
 }
 
-/** Gives both totals, because a ratio of 0 would hide how many calls Valkey failed. */
-function summarize({ own, peer }: PairedRuns<FailoverResult>): string {
-  if (own.some((run) => run?.wasOverloaded)) return OVERLOADED;
-  if (peer.some((run) => run?.wasOverloaded)) return `Valkey ${OVERLOADED}`;
-  return [own, peer].map((runs) => formatCount(totalOf(runs, (run) => run.failed))).join(" against ");
+/** Gives the total of all rounds, since a median would hide a bad one. */
+function summarize(runs: Runs<FailoverResult>): string {
+  return runs.some((run) => run?.wasOverloaded)
+    ? OVERLOADED
+    : formatCount(totalOf(runs, (run) => run.failed));
 }
 
 function start(side: Row): Promise<Servers> {

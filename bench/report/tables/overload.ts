@@ -1,12 +1,13 @@
 // How much of its capacity a cache keeps when it is offered twice as much.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { percent, spread } from "../figures.ts";
-import { alternate, MAIN_SIDES, type Method } from "../method.ts";
+import { formatFigure, medianOf, percent, spread } from "../figures.ts";
+import { alternate, MAIN_SIDES, type Method, noRuns, type Runs, type Side } from "../method.ts";
 import { type Callers, startCallers } from "../overload/callers.ts";
 import { keepTo } from "../overload/cores.ts";
 import { goodputOf, most, OVERLOAD_MS, offerTwiceCapacity, sum, together } from "../overload/goodput.ts";
 import { startServers } from "../servers.ts";
+import { summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
 import { LONG_STEP_MS, SHORT_STEP_MS, warmUp } from "../warm-up.ts";
 
@@ -23,6 +24,7 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
   const areApart = keepTo("first");
   // The sides do not take turns: Valkey's clients need many seconds for their queues, in which nodes go cold.
   const rows: string[][] = [];
+  const all: Record<Side, Runs<Result>> = noRuns();
   for (const side of MAIN_SIDES) {
     const { addresses, stop } = await startServers(side);
     const task = { url: `${side === "Valkey" ? "redis" : "ringhold"}://${addresses.join()}`, areApart };
@@ -34,11 +36,12 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
     );
     for (const each of callers) await each.stop();
     await stop();
+    all[side] = runs;
     rows.push([
       side,
       `${spread(runs, (run) => run.capacity)}${warm?.isLevel ? "" : " (still rising)"}`,
       spread(runs, (run) => run.offered / run.capacity),
-      spread(runs, (run) => percent(run.goodput, { of: run.capacity })),
+      spread(runs, servedPercent),
       spread(runs, (run) => run.p50Ms),
       spread(runs, (run) => percent(run.refused, { of: run.made })),
       spread(runs, (run) => percent(run.failed, { of: run.made })),
@@ -55,7 +58,16 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
       "failed otherwise, %",
     ],
     rows,
+    summary: [summaryRow("overload", { own: all.Ringhold, peer: all.Valkey }, summarize)],
   };
+}
+
+function servedPercent(run: Result): number {
+  return percent(run.goodput, { of: run.capacity });
+}
+
+function summarize(runs: Runs<Result>): string {
+  return `${formatFigure(medianOf(runs, servedPercent))} %`;
 }
 
 async function saturate(callers: readonly Callers[], ms: number): Promise<Record<"rate" | "failed", number>> {

@@ -13,7 +13,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { LocalCluster } from "../../../src/local/local-cluster.ts";
 import { COMMAND, ROOT } from "../../support/ensure-built.ts";
-import { allPages, examplesOf, type Page } from "../../support/pages.ts";
+import { allPages, examplesOf, type Page, readPage } from "../../support/pages.ts";
 import { hasProgram } from "../../support/programs.ts";
 
 // Pages that are tested elsewhere. test/system/parallel/cli/security.test.ts runs the security page, which
@@ -143,6 +143,20 @@ describe("The manual's commands", () => {
     PATIENCE_MS,
   );
 });
+
+test(
+  "The README's test passes with node --test",
+  async () => {
+    const { text } = examplesOf(readPage("README.md")).find(({ language }) => language === "js")!;
+    writeFileSync(join(folder, "kill.test.mjs"), text);
+
+    const { failure, stdout } = await run(process.execPath, "--test", "kill.test.mjs");
+
+    expect(failure).toBe("");
+    expect(stdout).toMatch(/pass 1\b/);
+  },
+  PATIENCE_MS,
+);
 
 // These run after the console commands: some programs add nodes, whose exit degrades the cluster for a while.
 describe("The manual's programs", () => {

@@ -65,6 +65,7 @@ test("the manual has a place for everything that the report writes", () => {
   for (const name of ["setup", ...TABLE_NAMES])
     expect(withBlock(page, { name, text: "NEW" })).toContain("NEW");
   for (const name of ["setup", "summary"]) expect(withBlock(readme, { name, text: "NEW" })).toContain("NEW");
+  expect(withSummary(readme, [])).toBe(readme);
 });
 
 test.each([
@@ -114,7 +115,23 @@ test("killTable blames the kill only for rounds that were not overloaded before 
   const overloaded = "overloaded before the kill";
   expect(rows[1]).toEqual(["Redis port", "190 / 0 of 200", `0 of 100; otherwise ${overloaded}`, "10", "0"]);
   expect(rows[3]?.slice(2)).toEqual([overloaded, "", ""]);
-  expect(summary).toEqual([[SUMMARY_LABELS.kill, "1 against 30", overloaded, "aborted"]]);
+  expect(summary).toEqual([[SUMMARY_LABELS.kill, "1", "30"]]);
+});
+
+test("killTable gives the README no figure of a side whose round was overloaded or aborted", () => {
+  const overloaded: FailoverResult = {
+    ...{ name: "", calls: 100, failed: 100, disturbedMs: 1, p50Ms: 1, p999Ms: 1, maxMs: 1 },
+    ...{ warmUp: { calls: 200, failed: 190 }, wasOverloaded: true },
+  };
+
+  const { summary } = killTable({
+    ...noRuns(),
+    "port-cluster": [],
+    Ringhold: [overloaded],
+    Valkey: [undefined],
+  });
+
+  expect(summary).toEqual([[SUMMARY_LABELS.kill, "overloaded before the kill", "aborted"]]);
 });
 
 test("joinTable compares copies a second and gives each side's p99, although one side moves more", () => {
@@ -129,7 +146,7 @@ test("joinTable compares copies a second and gives each side's p99, although one
   );
 
   expect(rows.map((row) => row[1])).toEqual(["250", "500"]);
-  expect(summary).toEqual([[SUMMARY_LABELS.join, "0.50×; p99 24 ms against 48", "", ""]]);
+  expect(summary).toEqual([[SUMMARY_LABELS.join, "24 ms", "48 ms"]]);
 });
 
 test("jobTable gives the medians beside the job of sets to the README, and names failed batches", () => {
@@ -146,7 +163,7 @@ test("jobTable gives the medians beside the job of sets to the README, and names
   );
 
   expect(rows[0]).toEqual(["documents", "Ringhold", "0 of 5", "9.0", "90", "100; 2 batches failed"]);
-  expect(summary).toEqual([[SUMMARY_LABELS.job, "3.0 / 30 against 1.0 / 10", "", ""]]);
+  expect(summary).toEqual([[SUMMARY_LABELS.job, "30 ms", "10 ms"]]);
 });
 
 describe("offerTwiceCapacity", () => {
@@ -231,15 +248,13 @@ describe("A comparison of costs", () => {
     expect(note).toContain("Not level after the warm-up: Ringhold (rising).");
   });
 
-  test("is summarized by each side's ratio to the turns of Valkey beside it, unless a run was aborted", () => {
-    const unordered: Comparison = { ...atPort, side: "port-unordered", own: slow.own };
+  test("is summarized by the SDK's ratio to the turns of Valkey beside it, unless a run was aborted", () => {
+    const aborted: Comparison = { ...slow, own: atPort.own };
+    const { get } = SUMMARY_LABELS;
 
-    expect(costSummary("get", "rising", [slow, rising, atPort, unordered])).toEqual([
-      SUMMARY_LABELS.get,
-      "1.0× (still rising)",
-      "aborted",
-      "0.50×",
-    ]);
+    expect(costSummary("get", "slow", [rising, slow])).toEqual([get, "0.30×", "1×"]);
+    expect(costSummary("get", "rising", [atPort, rising])).toEqual([get, "1.0× (still rising)", "1×"]);
+    expect(costSummary("get", "slow", [aborted])).toEqual([get, "aborted", "1×"]);
   });
 });
 
