@@ -23,6 +23,8 @@
 // 3. A bulk call enters all its tickets at once, and wants them as its window allows. A ticket that is wanted
 //    makes the earlier ones of its key wanted, so it does not wait for the rest of that bulk call.
 
+import { ShortLivedMap } from "../../../base/structures/short-lived-map.ts";
+
 /**
  * What a call does. An `update` depends on the key's entry, and an `overwrite` does not. `invalidate` removes
  * by tag, and `clear` by prefix. `list` reads the keys with a prefix. `none` needs no order.
@@ -76,7 +78,7 @@ const NONE: readonly never[] = Object.freeze([]);
 
 /** The tickets of one client. After each change, start the calls that {@link CallOrder.next} returns. */
 export class CallOrder<Call> {
-  readonly #lastOfKey = new Map<string, Ticket<Call>>();
+  readonly #lastOfKey = new ShortLivedMap<string, Ticket<Call>>();
   /** The tickets of `invalidate` and `clear`, oldest first. */
   readonly #removals = new Set<Ticket<Call>>();
   /** The removals for which an overwrite waits. */
@@ -226,7 +228,7 @@ export class CallOrder<Call> {
 
   /** Whether a new read would have to wait, if the key's entry has these tags. */
   holdsRead(key: string, entryTags: EntryTags): boolean {
-    const last = this.#lastOfKey.size === 0 ? undefined : this.#lastOfKey.get(key);
+    const last = this.#lastOfKey.get(key);
     if (last !== undefined && !(last.access === "read" && last.hasTurn)) return true;
     if (this.#removals.size === 0) return false;
     const read = { access: "read", key, tags: NONE, number: Number.POSITIVE_INFINITY } as const;
