@@ -13,8 +13,8 @@ import { ErrorReply, type Reply } from "../protocol/reply.ts";
 
 /** A DEL of more keys is not atomic. Its commit would hold up their writers, and often conflict. */
 const ATOMIC_DELETES_MAX = 1_000;
-/** Nor is one of more bytes, because a commit replicates the old values. */
-const ATOMIC_DELETE_BYTES_MAX = 16 * 1024 * 1024;
+/** Nor is one of more bytes, because a commit reads and replicates the old values. */
+const ATOMIC_DELETE_BYTES_MAX = 1024 * 1024;
 
 const BUSY = new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
 const TOO_MANY_KEYS = new ErrorReply(
@@ -58,6 +58,8 @@ function deletingTogether(handler: Handler): Handler {
     const keys = keysOf(call);
     const keyByKey = (): Promise<Reply> => runOne(call, handler, call.keyspace, context);
     if (keys.length > ATOMIC_DELETES_MAX) return keyByKey();
+    const knownBytes = keys.reduce((sum, key) => sum + (context.services.localSize(key) ?? 0), 0);
+    if (knownBytes > ATOMIC_DELETE_BYTES_MAX) return keyByKey();
     const outcome = await commit(call, context, keys, async (view, frozen) =>
       (await prefetch(view, keys, ATOMIC_DELETE_BYTES_MAX)) ? runOne(call, handler, view, frozen) : undefined,
     );
