@@ -234,7 +234,7 @@ describe("The purity rule", () => {
     "const a = b.process + c.performance + this.#crypto;",
     "const Update = 1; const asyncMode = 2; const processing = 3;",
     "const text = `${a}Date${b}`;",
-  ])("does not mind %j", (body) => {
+  ])("reports no violation for %j in the core", (body) => {
     expect(violationsIn("src/core/a.ts", body)).toEqual([]);
   });
 
@@ -312,11 +312,11 @@ describe("The rule on timers and clocks", () => {
     "socket.setTimeout(100);",
     "const date = new Date(entry.expiresAt);",
     "const signal = AbortSignal.timeout(100);",
-  ])("does not mind %j", (body) => {
+  ])("reports no violation for %j in the server", (body) => {
     expect(violationsIn("src/server/a.ts", body)).toEqual([]);
   });
 
-  test("leaves benchmarks alone", () => {
+  test("reports no violation for a global timer or clock in a benchmark", () => {
     expect(violationsIn("bench/a.ts", "setTimeout(f, Date.now());")).toEqual([]);
   });
 });

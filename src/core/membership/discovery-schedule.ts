@@ -119,7 +119,8 @@ export class DiscoverySchedule {
       else this.#membersBySeed.delete(at);
     }
     const [leastMs, mostMs] = isAlone ? [ALONE_MS_MIN, ALONE_MS_MAX] : [this.#healIntervalMs, MISSING_MS_MAX];
-    // A node that is the only seed founds a cluster soon after it restarts, unless a member has dialled it.
+    // Dial a missing sole seed without backoff: after a restart, it founds a second cluster unless a member
+    // reaches it soon.
     const isSoleSeedAway =
       !isAlone &&
       this.seeds.length === 1 &&

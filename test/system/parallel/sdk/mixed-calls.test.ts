@@ -93,7 +93,7 @@ const CALLS: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
   },
 };
 
-test("a cache answers as a Map does after any calls, one after the other", async () => {
+test("getEntry returns what a Map model holds after each call of a random sequence", async () => {
   const call = fc.record({
     name: fc.constantFrom(...Object.keys(CALLS)),
     key: fc.constantFrom(...KEYS),

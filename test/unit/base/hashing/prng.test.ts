@@ -100,7 +100,7 @@ describe("Prng", () => {
     for (const count of ones) expect(Math.abs(count - 1000)).toBeLessThan(120);
   });
 
-  test("chance is never at 0, always at 1, and now and then between", () => {
+  test("chance returns true in the share of calls that its probability gives, also for 0 and 1", () => {
     const prng = new Prng(4);
     const hits = (probability: number) =>
       Array.from({ length: 10_000 }, () => prng.chance(probability)).filter(Boolean).length;

@@ -35,7 +35,7 @@ describe("IdTable", () => {
     );
   });
 
-  test("holds one item under several numbers, and another in its place under one of them", () => {
+  test("replace changes the item of one ID when several IDs share it, and ignores an unknown ID", () => {
     const table = new IdTable<string>();
     const ids = Array.from({ length: 300 }, () => {
       const id = table.nextId();

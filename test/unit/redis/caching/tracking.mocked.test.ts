@@ -45,7 +45,7 @@ describe("ReadTable", () => {
     table.end(reader, key, { read: table.begin(reader, key), version, isCovered });
   }
 
-  test("tells each reader once of a newer version, and of none that it has read", () => {
+  test("changed notifies each reader once, when the version is newer than the one that it read", () => {
     const { table, stale } = setUp();
     read(table, 1, "k", 5);
     read(table, 2, "k", 7);

@@ -11,7 +11,7 @@ function call(id: number, attemptCount = 0, priority: Priority = "single"): Call
   return made;
 }
 
-test("CallQueue hands out what was refused before what is new, each in the order it came", () => {
+test("CallQueue.next returns refused calls before new ones, each in order of arrival", () => {
   const queue = new CallQueue();
   const calls = [call(1), call(2, 1), call(3), call(4, 2), call(5)];
   for (const each of calls) queue.add(each);
