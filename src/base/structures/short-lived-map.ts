@@ -2,7 +2,7 @@
 // items alive until a major collection (`number-map.ts` explains why). This one continues in a copy from time
 // to time, to which no earlier table points.
 
-/** Copying takes constant time for each deletion, because it waits for this many more than there are items. */
+/** Copying takes constant time per deletion, because it waits for this many more than there are items. */
 const DELETIONS_PER_COPY = 1_024;
 
 export class ShortLivedMap<K, V> {
