@@ -9,7 +9,7 @@ import { NO_DEADLINE } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
 import { QuorumRead } from "../read/quorum-read.ts";
-import { loadPlaceholder } from "../shared/entry-metadata.ts";
+import { loadPlaceholder, PLACEHOLDER_TTL_MS } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { BATCH_SEQ_MIN } from "../store/entry.ts";
 import type { CommitParticipantParts, OwnReply } from "../transactions/commit-participant.ts";
@@ -17,9 +17,6 @@ import { isSameValue } from "../write/no-paxos/retry-deduplication.ts";
 import type { WriteResult } from "../write/write-result.ts";
 import type { OwnerHandover } from "./owner-handover.ts";
 import type { WriteRunner } from "./write-runner.ts";
-
-/** How long a placeholder stays under a key that a client is loading. A slower load is not stored. */
-const LOAD_MS_MAX = 600_000;
 
 export interface PlaceholderParts {
   readonly requestContext: RequestContext;
@@ -47,7 +44,7 @@ export function writeLoadPlaceholder(
   const slot = slotOfKey(key);
   const { opClient, opSeq } = requestContext.context.nextOperation();
   const value = loadPlaceholder(opSeq);
-  const expiresAt = Math.ceil(now.wallMs + LOAD_MS_MAX);
+  const expiresAt = Math.ceil(now.wallMs + PLACEHOLDER_TTL_MS);
   const change = { type: "put", value, format: 0, expiresAt, condition: "absent", ifVersion: 0 } as const;
   const request = {
     kind: "write",

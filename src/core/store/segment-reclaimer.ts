@@ -18,6 +18,9 @@
 // gets a turn only while it holds most of the evictable bytes. Unlike pinning, that needs no quota and fails
 // no write. A flood of such values displaces no pinned entry, and leaves room for ordinary values.
 //
+// A load is stored only over its placeholder, which nobody reads. So a recent one goes round the small queue
+// again: otherwise the first rows of a list would evict the placeholders of the others.
+//
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
 import { assert } from "../../base/assert.ts";
@@ -60,6 +63,8 @@ export interface ReclaimerHandlers {
   onEvicted(ref: number): void;
   /** Called when a value's use count falls to 0. Unless read again, the value is evicted with its segment. */
   onIdle(ref: number): void;
+  /** Whether the record is the placeholder of a load that may well be running. */
+  isLoading(ref: number): boolean;
   /** Called before an entry's record moves to another segment. */
   onMoving(ref: number): void;
   /**
@@ -67,6 +72,14 @@ export interface ReclaimerHandlers {
    * version.
    */
   dropTombstone(ref: number): void;
+}
+
+/** Which records of an evicted segment are moved instead. */
+interface Policy {
+  /** Values with a higher use count are moved. */
+  readonly usesEvicted: number;
+  /** False once a search for room has taken long, as it does if the small queue holds only placeholders. */
+  readonly sparesLoads: boolean;
 }
 
 /** Frees segments by compaction or S3-FIFO eviction. */
@@ -107,7 +120,7 @@ export class SegmentReclaimer {
   work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
     let rest = cost;
     while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
-      rest -= this.#empty(rest, 0);
+      rest -= this.#empty(rest, { usesEvicted: 0, sparesLoads: true });
   }
 
   /** Works until `segments` segments are free. Returns false if that is impossible. */
@@ -119,7 +132,9 @@ export class SegmentReclaimer {
     for (let round = 0; this.#pool.freeCount < segments; round++) {
       if (round >= roundsMax || futile >= FUTILE_COMPACTIONS_MAX) return false;
       if (!this.#hasVictim() && !this.#choose(round >= COMPACTIONS_MAX)) return false;
-      cost += this.#empty(Number.POSITIVE_INFINITY, Math.floor(cost / COST_PER_USE));
+      const usesEvicted = Math.floor(cost / COST_PER_USE);
+      const sparesLoads = usesEvicted === 0 && round < this.#pool.inUse;
+      cost += this.#empty(Number.POSITIVE_INFINITY, { usesEvicted, sparesLoads });
       futile = this.#isEvicting || this.#pool.freeCount > freeMax ? 0 : futile + 1;
       freeMax = Math.max(freeMax, this.#pool.freeCount);
     }
@@ -209,11 +224,8 @@ export class SegmentReclaimer {
     return true;
   }
 
-  /**
-   * Continues emptying the chosen segment, and returns the work done. Values with a use count above
-   * `usesEvicted` are moved instead of evicted.
-   */
-  #empty(budget: number, usesEvicted: number): number {
+  /** Continues emptying the chosen segment, and returns the work done. */
+  #empty(budget: number, policy: Policy): number {
     const { log } = this.#recordTable;
     const segment = this.#victim;
     const words = this.#pool.wordsOf(segment);
@@ -225,12 +237,12 @@ export class SegmentReclaimer {
       cost += 16;
       if ((words[at]! & DEAD) !== 0) continue;
       cost += size + RECORD_COST;
-      this.#dispose(log.refOf(segment, at), words, at, usesEvicted);
+      this.#dispose(log.refOf(segment, at), words, at, policy);
     }
     return Math.max(cost, 1);
   }
 
-  #dispose(ref: number, words: Int32Array, at: number, usesEvicted: number): void {
+  #dispose(ref: number, words: Int32Array, at: number, { usesEvicted, sparesLoads }: Policy): void {
     const { log } = this.#recordTable;
     if (this.#recordTable.isOrphan(words, at)) {
       log.kill(ref);
@@ -253,6 +265,12 @@ export class SegmentReclaimer {
     const entryWords = log.wordsOf(entry);
     const entryAt = log.wordOf(entry);
     const uses = usesAt(entryWords, entryAt);
+    const maySpare = sparesLoads && queue === SMALL && uses === 0 && mayMove && !isChunk;
+    if (maySpare && this.#handlers.isLoading(ref)) {
+      this.#handlers.onMoving(ref);
+      this.#recordTable.move(ref, SMALL, undefined);
+      return;
+    }
     if (uses <= usesEvicted || !mayMove) {
       this.evict(entry);
       return;

@@ -27,8 +27,10 @@ import {
   bareValue,
   isEvictedLast,
   isEvictionExempt,
+  isLoadPlaceholder,
   isLock,
   mayHaveEvictionFlag,
+  PLACEHOLDER_TTL_MS,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
 import {
@@ -112,6 +114,8 @@ import { isValueHead, valueHeadOf } from "./value-head.ts";
 
 /** A hash slot with at most this many records is dropped at once. Larger ones are freed by a later scan. */
 const EAGER_DROP_MAX = 8;
+/** Few loads take longer. Those that find nothing leave their placeholders, which must not crowd out values. */
+const PLACEHOLDER_SPARED_MS = 10_000;
 
 const STORED: MergeResult = Object.freeze({ status: "stored" });
 const FULL: MergeResult = Object.freeze({ status: "full" });
@@ -212,6 +216,10 @@ export class SegmentStore implements Store {
       onIdle: (ref) => {
         const { slot, hash } = this.#hashedVersionOf(ref);
         this.#listener.idle(slot, hash);
+      },
+      isLoading: (ref) => {
+        const ageMs = this.#wallMs + PLACEHOLDER_TTL_MS - this.#table.dueOf(ref);
+        return Math.abs(ageMs) < PLACEHOLDER_SPARED_MS && isLoadPlaceholder(this.#table.valuePrefixOf(ref));
       },
       dropTombstone: (ref) => this.#dropTombstone(ref),
       onMoving: (ref) => {

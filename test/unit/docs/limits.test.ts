@@ -32,7 +32,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     "client/calls VIEW_BYTES_MAX",
   ],
   "namespaces with statistics": ["client/calls NAMESPACES_MAX"],
-  "duration of a `getOrSet` load": ["core/coordinator LOAD_MS_MAX"],
+  "duration of a `getOrSet` load": ["core/shared PLACEHOLDER_TTL_MS"],
   "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
   "members of a [hash, set or sorted set](sdk.md#collections)": ["core/collections COLLECTION_MEMBERS_MAX"],
   // This limit follows from the size of a hash slot's index, and has no constant.
