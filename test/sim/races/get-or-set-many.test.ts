@@ -1,8 +1,9 @@
 // `getOrSetMany` through the whole SDK, on virtual time.
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Cache } from "../../../src/client/cache.ts";
 import { loaded } from "../../../src/client/features/loading/options.ts";
+import { LoadLeases } from "../../../src/core/loading/load-leases.ts";
 import { budget } from "../../support/budget.ts";
 import { sleep } from "../virtual/timers.ts";
 import { prngFor } from "../world/randomness.ts";
@@ -320,12 +321,99 @@ test.each([0, 1, 2, 3, 4, 6, 8])("getOrSetMany frees its keys when it is aborted
   expect(await other((cache) => msOf(() => cache.getOrSetMany(keysOf(20), upper)))).toBeLessThan(300);
 });
 
-test("getOrSetMany rejects when its load requests one of its own keys", async () => {
-  const { own } = await startScene();
+describe("getOrSetMany with a load that requests each row's parent", () => {
+  type Read = (
+    cache: Cache,
+    keys: string[],
+    load: (keys: string[]) => Promise<string[]>,
+  ) => Promise<string[]>;
+  const READS: [string, Read][] = [
+    ["getOrSetMany", (cache, keys, load) => cache.getOrSetMany(keys, load)],
+    [
+      "getOrSet",
+      (cache, keys, load) =>
+        Promise.all(keys.map((key) => cache.getOrSet(key, async () => (await load([key]))[0]!))),
+    ],
+  ];
+  /** Returns the path from the root to each key. */
+  function pathsOf(cache: Cache, read: Read, parents: Readonly<Record<string, string>>): Promise<string[]> {
+    const load = async (keys: string[]): Promise<string[]> => {
+      const children = keys.filter((key) => key in parents);
+      const paths = await read(
+        cache,
+        children.map((key) => parents[key]!),
+        load,
+      );
+      return keys.map((key) => `${paths[children.indexOf(key)] ?? ""}/${key}`);
+    };
+    return cache.getOrSetMany(["a", "b", "c"], load);
+  }
 
-  const call = own((cache) => cache.getOrSetMany(["a", "b"], () => cache.getOrSetMany(["c", "b"], upper)));
+  test.each(READS)("returns and stores the rows when %s requests keys of the same load", async (_, read) => {
+    const { own, other, wait } = await startScene();
 
-  await expect(call).rejects.toThrow("a loader requests its own key");
+    const paths = await own((cache) => pathsOf(cache, read, { b: "a", c: "b" }));
+    await wait(50);
+
+    expect(paths).toEqual(["/a", "/a/b", "/a/b/c"]);
+    expect(await other((cache) => cache.getMany(["a", "b", "c"]))).toEqual(paths);
+  });
+
+  test.each(READS)("rejects when %s finds that a row is its own ancestor", async (_, read) => {
+    const { own } = await startScene();
+
+    const call = own((cache) => pathsOf(cache, read, { a: "b", b: "a", c: "b" }));
+
+    await expect(call).rejects.toThrow("a loader requests its own key");
+  });
+});
+
+describe("getOrSetMany with over a thousand keys", () => {
+  const keys = keysOf(1_100);
+
+  test("waits for another client's load with a few hundred requests at a time, and loads no key", async () => {
+    const { own, other, wait } = await startScene();
+    const { queries, load } = source(800);
+    const [first] = await other(async (cache) => [cache.getOrSetMany(keys, load)]);
+    while (queries.length === 0) await wait(10);
+
+    const claims = vi.spyOn(LoadLeases.prototype, "claim");
+    onTestFinished(() => claims.mockRestore());
+    const [second] = await own(async (cache) => [cache.getOrSetMany(keys, load)]);
+    await wait(500);
+    const polls = claims.mock.calls.filter(([, { waitMs }]) => waitMs > 0);
+    const startMs = polls[0]![2].wallMs;
+
+    expect(await own(() => Promise.all([first, second]))).toEqual([upper(keys), upper(keys)]);
+    expect(queries).toEqual([keys]);
+    expect(polls.filter(([, , { wallMs }]) => wallMs < startMs + 40).length).toBeLessThan(300);
+  });
+
+  test("loads the keys of another client's failed load in one call", async () => {
+    const { own, other, wait } = await startScene();
+    const { queries, load } = source();
+    const failing = source(500);
+    const fail = (missing: string[]) => failing.load(missing).then(() => Promise.reject(new Error()));
+    await other(async (cache) => void cache.getOrSetMany(keys, fail).catch(() => {}));
+    while (failing.queries.length === 0) await wait(10);
+
+    expect(await own((cache) => cache.getOrSetMany(keys, load))).toEqual(upper(keys));
+    expect(queries.map(({ length }) => length)).toEqual([keys.length]);
+  });
+
+  test("lets the event loop turn while it encodes the rows, so that heartbeats keep its leases", async () => {
+    const { own, world } = await startScene();
+    const turns = new Set<number>();
+    const row = {
+      get id() {
+        return turns.add(world.nowMs).size;
+      },
+    };
+
+    await own((cache) => cache.getOrSetMany(keys, () => keys.map(() => row)));
+
+    expect(turns.size).toBeGreaterThan(1);
+  });
 });
 
 test("getOrSetMany loads once within its timeout when the client is cut off, and then at once", async () => {

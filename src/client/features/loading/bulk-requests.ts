@@ -1,9 +1,16 @@
 // Sends the requests that the keys of one `getOrSetMany` make together as one bulk call. They then pace
-// themselves, leave room for the client's other calls, and are answered in the same turn of the event loop.
+// themselves, leave room for the client's other calls, and are answered together.
+//
+// Long polls for another client's load are outside the links' windows, so the keys take turns. Thousands at
+// once would be answered so late that their keys would be loaded without a lease.
 
 import type { CallReply } from "../../core/contract/state-machine-types.ts";
 import type { Step } from "../../core/order/step.ts";
 import { type CallResult, SingleWaiter, type Waiter } from "../../driver/waiters.ts";
+import { inSlices } from "./slices.ts";
+
+/** The most long polls of one list. When the awaited load ends, the other keys follow without a wait. */
+const POLLS_MAX = 256;
 
 /** Makes calls as one bulk call (`features/bulk`), and resolves to their results in order. */
 export interface BulkRunner {
@@ -27,6 +34,9 @@ interface Group extends Limits {
 export class BulkRequests {
   readonly #runner: BulkRunner;
   readonly #unsent: Group[] = [];
+  /** For each place of a long poll, the end of the last turn that was given out. */
+  readonly #turns: Promise<void>[] = [];
+  #pollCount = 0;
   /** Resolves when all requests so far have ended. */
   answered: Promise<unknown> = Promise.resolve();
 
@@ -47,6 +57,18 @@ export class BulkRequests {
     return new Promise((resolve, reject) => waiters.push(new SingleWaiter(resolve, reject)));
   }
 
+  /** Resolves when a key may send a long poll, to the function that it must call afterwards. */
+  async turnToPoll(): Promise<() => void> {
+    const place = this.#pollCount++ % POLLS_MAX;
+    const before = this.#turns[place];
+    let end!: () => void;
+    this.#turns[place] = new Promise((resolve) => {
+      end = resolve;
+    });
+    await before;
+    return end;
+  }
+
   async #send({ timeoutMs, isPatient, steps, waiters }: Group): Promise<void> {
     // The other keys add their requests first.
     await undefined;
@@ -56,6 +78,6 @@ export class BulkRequests {
       isTotalTimeout: !isPatient,
       signal: undefined,
     });
-    for (const [index, result] of results.entries()) waiters[index]!.settle(result);
+    await inSlices(results, (result, index) => waiters[index]!.settle(result));
   }
 }

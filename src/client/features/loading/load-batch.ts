@@ -6,8 +6,9 @@
 
 import type { LoadRunner } from "./load-runner.ts";
 import type { KeyLoad, ListPlan, LoadedValue, LoaderPorts } from "./loader-types.ts";
+import { inSlices } from "./slices.ts";
 
-/** How long a late key waits for others. Those of one failed load come within a round trip or two. */
+/** How long late keys wait for a further one. Those of one failed load come a round trip or two apart. */
 const LINGER_MS = 20;
 
 interface Member extends KeyLoad {
@@ -29,8 +30,14 @@ export class LoadBatch {
   }
 
   add({ key, abort, kind }: KeyLoad): Promise<LoadedValue> {
-    if (this.#hasRun && this.#members.length === 0) this.#after(LINGER_MS, () => this.run());
+    if (this.#hasRun && this.#members.length === 0) this.#linger(1);
     return new Promise((resolve, reject) => this.#members.push({ key, abort, kind, resolve, reject }));
+  }
+
+  #linger(count: number): void {
+    this.#after(LINGER_MS, () =>
+      this.#members.length > count ? this.#linger(this.#members.length) : this.run(),
+    );
   }
 
   /** Loads the keys that were added and are still wanted. Later ones run by themselves, after a pause. */
@@ -44,15 +51,11 @@ export class LoadBatch {
     if (wanted.length === 0) return;
     const keys = wanted.map(({ key }) => key);
     const signal = whenAllAbort(wanted);
-    this.#runner
+    void this.#runner
       .run(wanted, this.#list, () => this.#list.load(keys, signal))
       .then(
-        (rows) => {
-          for (const [index, { resolve }] of wanted.entries()) resolve(rows[index]!);
-        },
-        (error: unknown) => {
-          for (const { reject } of wanted) reject(error);
-        },
+        (rows) => inSlices(wanted, ({ resolve }, index) => resolve(rows[index]!)),
+        (error: unknown) => inSlices(wanted, ({ reject }) => reject(error)),
       );
   }
 }

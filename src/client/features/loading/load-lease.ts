@@ -69,6 +69,8 @@ export async function claimUntilDecided(
   // Only a wait for another client's load restarts the timeout.
   let timeoutMs = plan.timeoutMs - (plan.spentMs ?? 0);
   while (!signal.aborted && timeoutMs > 0) {
+    const endTurn = waitMs > 0 && plan.bulk !== undefined ? await plan.bulk.turnToPoll() : undefined;
+    if (signal.aborted) return void endTurn?.();
     const askedMs = nowMs();
     const isTakeover = askedMs >= untilMs;
     onAsking();
@@ -81,6 +83,7 @@ export async function claimUntilDecided(
         isRead: waitMs === 0 && plan.read !== undefined,
       },
     );
+    endTurn?.();
     if (claimed instanceof CacheError || claimed.status !== "taken" || claimed.found) return claimed;
     if (isTakeover) break;
     const tookMs = nowMs() - askedMs;

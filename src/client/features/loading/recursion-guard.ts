@@ -1,7 +1,10 @@
-// Recursion detection: tracks the loads that enclose the running code, so that a load that requests its own
-// key fails instead of deadlocking.
+// Recursion detection: tracks the loads that enclose the running code, so that none waits for itself.
+//
+// The load of a list may request some of its own keys, such as the parent of a row. They are loaded again.
+// If it requests all of them, some row depends on itself, and the request fails.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { CacheError } from "../../../base/errors.ts";
 
 interface Frame {
   readonly keys: ReadonlySet<string>;
@@ -17,12 +20,21 @@ export class RecursionGuard {
 
   /** Whether the calling code runs inside a `load` function for this key, directly or indirectly. */
   includes(key: string): boolean {
+    return this.#isWithin((keys) => keys.has(key));
+  }
+
+  #isWithin(matches: (keys: ReadonlySet<string>) => boolean): boolean {
     for (let frame = this.#storage.getStore(); frame !== undefined; frame = frame.outer)
-      if (frame.isRunning && frame.keys.has(key)) return true;
+      if (frame.isRunning && matches(frame.keys)) return true;
     return false;
   }
 
+  /** @throws {CacheError} ERR_INVALID_ARGUMENT if `keys` has all the keys of an enclosing load */
   async run<T>(keys: ReadonlySet<string>, load: () => Promise<T>): Promise<T> {
+    if (this.#isWithin((own) => own.size <= keys.size && [...own].every((key) => keys.has(key)))) {
+      const details = { argument: "load" };
+      throw new CacheError("ERR_INVALID_ARGUMENT", "Deadlock: a loader requests its own key", { details });
+    }
     const outer = this.#storage.getStore();
     const frame = { keys, outer: outer?.isRunning === true ? outer : undefined, isRunning: true };
     this.#running++;
