@@ -80,7 +80,7 @@ async function ask(
     const path = `/page/copy?${new URLSearchParams({ key })}`;
     const { status, body } = await httpGet(address, path, httpOptions(options));
     if (status === 200) return { id, ...(JSON.parse(body) as CopyState) };
-    return { id, error: `${address}: ${status === 404 ? "runs an older release: upgrade it" : body.trim()}` };
+    return { id, error: `${address}: HTTP ${status}, ${body.trim()}` };
   } catch (error) {
     return { id, error: describeError(error).message };
   }
