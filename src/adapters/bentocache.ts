@@ -33,7 +33,7 @@ export function ringholdDriver(options: RingholdDriverOptions) {
   const site = creationSite(ringholdDriver);
   return {
     options,
-    /** Creates the driver. bentocache calls this with the `options` above, plus a default `prefix`. */
+    /** bentocache calls this with the `options` above, and a default `prefix`. */
     factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver => {
       if (ownPrefix === undefined && prefix === "bentocache")
         claimDefaultPrefix(cache, site, { adapter: "bentocache driver", advice: "set its prefix" });

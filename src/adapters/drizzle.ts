@@ -23,7 +23,7 @@ export interface QueryCacheOptions {
   readonly prefix?: string | undefined;
   /** TTL of a query without an expiry in its `config`. @default "1m" */
   readonly ttl?: Ttl | undefined;
-  /** Whether only the queries with `$withCache()` are cached, or all. @default "explicit" */
+  /** Caches only queries with `$withCache()`, or all. @default "explicit" */
   readonly strategy?: "explicit" | "all" | undefined;
 }
 

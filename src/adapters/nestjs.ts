@@ -11,7 +11,7 @@ const BLOCKED = 2 ** 40;
 export interface ThrottlerStorageOptions {
   /** Key prefix. Each application that shares a cluster needs its own. @default "throttler:" */
   readonly prefix?: string | undefined;
-  /** Whether a request is allowed when the cache fails. There is a warning either way. @default false */
+  /** Allows requests when the cache fails. It warns either way. @default false */
   readonly passOnStoreError?: boolean | undefined;
 }
 

@@ -10,13 +10,13 @@ import { refuseOptions } from "./internal/known-options.ts";
 import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 
 export interface RingholdDriverOptions {
-  /** An open cache. Without this and `url`, the driver calls `createCache`, and needs a `base`. */
+  /** Without this and `url`, the driver calls `createCache`, and needs a `base`. */
   readonly cache?: Cache | undefined;
   /** The cluster's URL. Until a node is reached, calls fail. */
   readonly url?: string | undefined;
   /** Options for `connect` or `createCache`. */
   readonly connect?: CreateCacheOptions | undefined;
-  /** Key prefix, without the trailing colon. `clear()` needs it, or a view as `cache`. @default none */
+  /** Key prefix, without its colon. `clear()` needs it, or a view as `cache`. @default none */
   readonly base?: string | undefined;
   /** Default TTL in seconds. @default no expiry */
   readonly ttl?: number | undefined;
