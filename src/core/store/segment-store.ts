@@ -114,7 +114,7 @@ import { isValueHead, valueHeadOf } from "./value-head.ts";
 
 /** A hash slot with at most this many records is dropped at once. Larger ones are freed by a later scan. */
 const EAGER_DROP_MAX = 8;
-/** Few loads take longer. Those that find nothing leave their placeholders, which must not crowd out values. */
+/** Few loads take longer. Those that find nothing leave placeholders, which must not crowd out values. */
 const PLACEHOLDER_SPARED_MS = 10_000;
 
 const STORED: MergeResult = Object.freeze({ status: "stored" });
