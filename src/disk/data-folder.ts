@@ -183,6 +183,14 @@ function takenOverError(path: string, rival: string): CacheError {
   );
 }
 
+/** For a copy whose journal lacks values: a backup needs the snapshot's, and a crashed node must not. */
+export function ambiguousCopyError(path: string): CacheError {
+  const what = "was copied after ringhold snapshot, and its journal lacks the values of some changed keys";
+  const backup = "To restore the backup, delete the journal-* files of every node";
+  const crashed = "If the node had crashed before the copy, use the original folder or an empty one";
+  return unusableFolder(path, `${what}. ${backup}. ${crashed}`, "copy");
+}
+
 function padded(stamp: number): string {
   return String(stamp).padStart(16, "0");
 }

@@ -38,7 +38,7 @@ const BUFFER_BYTES = 64 * 1024;
 const FRAME_BYTES_MAX = 32 * 1024;
 
 export interface JournalHead {
-  /** Set if an operator asked for the journal's snapshot: what tells the journal's file from its copies. */
+  /** Set if the journal began with or soon after an operator's snapshot: what tells it from its copies. */
   readonly backupOf?: { readonly inode: string; readonly birthNs: string };
 }
 

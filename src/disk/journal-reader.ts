@@ -40,7 +40,7 @@ export async function replayJournal(file: string, replay: JournalReplay): Promis
   }
 }
 
-/** Whether the file is a copy of the journal that began with an operator's snapshot. */
+/** Whether the file is a copy of a journal that began with or soon after an operator's snapshot. */
 export async function isBackupJournal(file: string): Promise<boolean> {
   const handle = await open(file, "r");
   try {

@@ -3,8 +3,8 @@
 // the disk within a second.
 //
 // A backup is a copy of the folder after an operator's snapshot, and nothing tells it from the copy of a
-// folder whose node has crashed. The one must lose no entry, and the other must return no old value. So the
-// journal of such a snapshot also has the new values, and both load as they were when they were copied.
+// folder whose node has crashed. The one must lose no entry, and the other must return no old value. So for
+// some minutes the journals also have the new values, and both load as they were when they were copied.
 //
 // Invariants:
 // 1. A snapshot's journals are the files whose stamp is at least its own. A new file begins with each
@@ -24,8 +24,8 @@ import { fileIdentityOf } from "./journal-reader.ts";
 
 /** The most files that starts and failed snapshots may add to one snapshot. Beyond it, they are given up. */
 const FILES_MAX = 256;
-/** The share of a file that values may take. They alone never bring the next snapshot forward. */
-const VALUE_SHARE_MAX = 0.4;
+/** The share of a file that values may take. The next snapshot begins earlier, unless one is in progress. */
+const VALUE_SHARE_MAX = 0.8;
 
 export interface JournalSetup {
   readonly folder: DataFolder;
@@ -61,7 +61,7 @@ export class Journal {
   /**
    * Continues in a new file. If that cannot be created, rejects and continues in the old one.
    *
-   * @param isBackup Whether an operator has asked for the snapshot with this stamp.
+   * @param isBackup Whether an operator may copy the folder while this file is the last.
    */
   async begin(stamp: number, { isBackup = false } = {}): Promise<void> {
     await this.#limitEarlierFiles();

@@ -1,5 +1,6 @@
 // A store that is filled before its node starts: from a snapshot in the data folder, or by an earlier node.
 
+import { dirname } from "node:path";
 import type { Hashes } from "../base/hashing/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
@@ -8,7 +9,7 @@ import { isPrepared, isRecordKey } from "../core/store/entry.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
-import { folderError } from "../disk/data-folder.ts";
+import { ambiguousCopyError, folderError } from "../disk/data-folder.ts";
 import { isBackupJournal, replayJournal } from "../disk/journal-reader.ts";
 import { JournalReplay } from "../disk/journal-replay.ts";
 import { memoryShortageError } from "../disk/memory-shortage.ts";
@@ -74,7 +75,8 @@ export class RestoredStore {
   /**
    * Fills the store, which must be empty, and closes the snapshot.
    *
-   * @throws {CacheError} ERR_INVALID_OPTION if `memory` is too small for the entries that may not be evicted
+   * @throws {CacheError} ERR_INVALID_OPTION if `memory` is too small for the entries that may not be evicted,
+   * or if the folder is a backup that its journals would leave incomplete
    */
   async load({ reader, stop: recorded, isOriginal = false, journals = [] }: OpenSnapshot): Promise<void> {
     const { logger } = this.#setup;
@@ -119,13 +121,10 @@ export class RestoredStore {
         );
       }
     }
+    // A backup has a journal.
+    if (replay.isBackup && replay.lacksValues) throw ambiguousCopyError(dirname(journals[0]!));
     replay.forgetIntents(this.warm.preparedKeys ?? []);
     logger.info({ changes: replay.changes }, "journal applied");
-    if (replay.isBackup && replay.lacksValues)
-      logger.warn(
-        {},
-        "keys that changed after the backup's snapshot are absent: restore it without journal-*",
-      );
     this.warm = { ...this.warm, stop, crash: replay };
   }
 

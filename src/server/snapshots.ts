@@ -29,6 +29,11 @@ const SYNC_MS = 1_000;
 const JOURNAL_BYTES_MIN = 32 * 2 ** 20;
 /** A journal this full brings the next snapshot forward, or makes the current one go on at full speed. */
 const JOURNAL_SHARE_DUE = 0.5;
+/**
+ * A journal that begins this soon after an operator's snapshot keeps values too. With the default interval,
+ * the next periodic snapshot comes later, and ends the time for a copy.
+ */
+const BACKUP_MS = 290_000;
 
 /** Who asked for a snapshot. */
 type Occasion = "periodic" | "operator" | "stop";
@@ -69,6 +74,8 @@ export class Snapshots {
   /** Aborts the latest periodic write. */
   #periodic: AbortController | undefined;
   #resuming: Promise<void> | undefined;
+  /** In Unix ms; see {@link BACKUP_MS}. */
+  #backupUntilMs = 0;
   #writtenTotal = 0;
   #failuresTotal = 0;
   /** Whether the last snapshot failed. */
@@ -178,11 +185,16 @@ export class Snapshots {
   /** Call after the store has changed, before any message leaves the node. */
   flushJournal(): void {
     this.#journal.flush();
+    this.#maybeBeginEarly();
   }
 
   #reviewJournal(): void {
     if (this.#folder.takeoverError !== undefined) return void this.#journal.close();
     this.#journal.sync();
+    this.#maybeBeginEarly();
+  }
+
+  #maybeBeginEarly(): void {
     // After a failure, the snapshot waits for its turn.
     const isDue = (this.#isOutdated || this.#journal.share > JOURNAL_SHARE_DUE) && !this.#hasFailed;
     if (isDue && this.#options.snapshotEveryMs > 0) this.#maybeBeginPeriodic();
@@ -272,7 +284,8 @@ export class Snapshots {
   }
 
   #maybeBeginPeriodic(): void {
-    if (this.#source?.lineage === undefined || this.#writing !== undefined) return;
+    if (this.#writing !== undefined || this.#abort.signal.aborted || this.#source?.lineage === undefined)
+      return;
     this.#periodic = new AbortController();
     void this.#begin("periodic", this.#periodic.signal);
   }
@@ -297,10 +310,11 @@ export class Snapshots {
     const beganMs = monotonicMs();
     const wallMs = Math.floor(this.#source?.wallMs() ?? readNow().wallMs);
     const { name: node, cluster } = this.#options;
+    const isBackup = occasion === "operator" || wallMs < this.#backupUntilMs;
     let written: Written | undefined;
     try {
       await this.#folder.add(wallMs, async (handle, stamp) => {
-        if (occasion !== "stop") await this.#journal.begin(stamp, { isBackup: occasion === "operator" });
+        if (occasion !== "stop") await this.#journal.begin(stamp, { isBackup });
         const { clusterId: genesisId, members } = lineage;
         const head = { genesisId, members, cluster, node, wallMs, folderId: this.#folder.id };
         written = await writeSnapshot(handle, { store: this.#restored.store, head }, options);
@@ -316,6 +330,7 @@ export class Snapshots {
     this.#hasFailed = false;
     if (!this.#journal.isGivenUp) this.#problem = undefined;
     const ms = Math.round(monotonicMs() - beganMs);
+    if (occasion === "operator") this.#backupUntilMs = wallMs + ms + BACKUP_MS;
     this.#logger.info({ ...written, ms }, "snapshot written");
     return written!; // `add` has called what sets it
   }

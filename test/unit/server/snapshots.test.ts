@@ -36,7 +36,9 @@ async function open(data: string, { isStarted = true, inheritedMs = 0 } = {}) {
   const restored = new RestoredStore(setup);
   if (inheritedMs > 0) await restored.reuse(setup, { head: { ...HEAD, wallMs: inheritedMs }, stop: "clean" });
   const snapshots = await Snapshots.open(data, restored, setup as Parameters<typeof Snapshots.open>[2]);
-  if (isStarted) snapshots.start({ lineage: LINEAGE, wallMs: () => Date.now(), isServing: () => false });
+  const clock = { aheadMs: 0 };
+  const wallMs = () => Date.now() + clock.aheadMs;
+  if (isStarted) snapshots.start({ lineage: LINEAGE, wallMs, isServing: () => false });
   // Without a lineage, the node ends with no last snapshot and no record of its stop.
   const crash = () => snapshots.finish(undefined);
   onTestFinished(async () => void (await crash()));
@@ -46,7 +48,7 @@ async function open(data: string, { isStarted = true, inheritedMs = 0 } = {}) {
     fill(store, [entry(key, version, fields)]);
     snapshots.flushJournal();
   };
-  return { snapshots, store, warm, logger, crash, live, set };
+  return { snapshots, store, warm, clock, crash, live, set };
 }
 
 /** A running node whose snapshot has all of {@link KEYS}. */
@@ -56,6 +58,7 @@ async function running(occasion: "periodic" | "operator" = "periodic") {
   for (const key of KEYS) node.set(key, 10);
   if (occasion === "periodic") beforeSnapshot(() => {});
   await node.snapshots.write();
+  if (occasion === "periodic") node.clock.aheadMs = 300_000;
   return { data, ...node };
 }
 
@@ -81,6 +84,12 @@ function changeAllButOne({ store, set }: Awaited<ReturnType<typeof open>>): void
   store.drop(slotOfKey("moved"));
   set("deleted", 20, { value: undefined });
   set("set", 20);
+}
+
+/** Sets one key again and again, from the version `from` on. No snapshot can make progress meanwhile. */
+function overwrite(node: Pick<Awaited<ReturnType<typeof open>>, "set">, { from = 0, megabytes = 0 }): void {
+  for (let count = 0; count < 10 * megabytes; count++)
+    node.set("set", from + count, { value: new Uint8Array(100_000) });
 }
 
 function filesOf(data: string, kind: string): string[] {
@@ -211,17 +220,56 @@ test("open loads the latest values from a copy of an operator's snapshot, and ag
   }
 });
 
-test("open warns of a backup's absent keys when their values did not fit the journal", async () => {
+test("open loads the latest values from a backup when more was written before the copy than a journal holds", async () => {
   const node = await running("operator");
-  for (let version = 20; version < 220; version++)
-    node.set("set", version, { value: new Uint8Array(100_000) });
-  await node.crash();
+  for (const snapshots of [2, 3]) {
+    overwrite(node, { from: 1_000 * snapshots, megabytes: 18 });
+    await expect.poll(() => node.snapshots.status.writtenTotal, { timeout: 20_000 }).toBe(snapshots);
+  }
+  node.set("set", 9_000);
   cpSync(node.data, `${node.data}.backup`, { recursive: true });
+  await node.crash();
 
-  const { live, logger } = await open(`${node.data}.backup`);
+  const { live, store } = await open(`${node.data}.backup`);
 
-  expect(live()).toEqual(KEYS.filter((key) => key !== "set"));
-  expect(logger.warn).toHaveBeenCalledWith({}, expect.stringContaining("without journal-*"));
+  expect(live()).toEqual(KEYS);
+  expect(store.head(slotOfKey("set"), "set")?.version).toBe(9_000);
+});
+
+test("a journal keeps no values when it begins five minutes after an operator's snapshot", async () => {
+  const node = await running("operator");
+  node.clock.aheadMs = 300_000;
+  overwrite(node, { from: 20, megabytes: 18 });
+  await expect.poll(() => node.snapshots.status.writtenTotal, { timeout: 20_000 }).toBe(2);
+
+  overwrite(node, { from: 1_000, megabytes: 1 });
+
+  expect(statSync(filesOf(node.data, "journal").at(-1)!).size).toBeLessThan(1_000);
+});
+
+test("open refuses a backup whose journal lacks values, and loads it whole without the journal", async () => {
+  const node = await running("operator");
+  const backup = `${node.data}.backup`;
+  overwrite(node, { from: 20, megabytes: 30 });
+  cpSync(node.data, backup, { recursive: true });
+  await node.crash();
+
+  await expect(open(backup)).rejects.toMatchObject({
+    code: "ERR_INVALID_OPTION",
+    details: { reason: "copy" },
+    message: expect.stringContaining("delete the journal-* files"),
+  });
+  for (const file of filesOf(backup, "journal")) rmSync(file);
+
+  expect((await open(backup)).live()).toEqual(KEYS);
+});
+
+test("open loads only the unchanged entries from the original folder when its journal lacks values", async () => {
+  const node = await running("operator");
+  overwrite(node, { from: 20, megabytes: 30 });
+  await node.crash();
+
+  expect((await open(node.data)).live()).toEqual(KEYS.filter((key) => key !== "set"));
 });
 
 test("open takes a folder that was renamed for no backup", async () => {
