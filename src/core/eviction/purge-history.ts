@@ -75,6 +75,11 @@ export class PurgeHistory {
     this.#asyncMax[slot] = Math.max(this.#asyncMax[slot]!, version);
   }
 
+  /** Whether this node may have written the version in mode `async`. */
+  mayBeAsync(slot: Slot, version: number): boolean {
+    return version <= this.#asyncMax[slot]!;
+  }
+
   /** Why this node lacks the queried version. Returns "retry" if this node has no full copy of the slot. */
   causeOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
     const { store, slots, peers } = this.#parts;
