@@ -7,6 +7,7 @@ import { type Change, type Entry, VALUE_FORMAT } from "../../../../src/core/mess
 import { PENDING_MAX } from "../../../../src/core/replica/pending-cutoffs.ts";
 import { withAttributes } from "../../../../src/core/shared/entry-attributes.ts";
 import { bareValue, withDataVersion, withMetadata } from "../../../../src/core/shared/entry-metadata.ts";
+import { PATIENCE_MS } from "../../../../src/core/shared/failover-timing.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
@@ -153,6 +154,43 @@ test.each([
 });
 
 describe("PendingCutoffs", () => {
+  const RISE = { inherited: version(100), raised: version(600) };
+
+  test("wouldEscape is true while a slow coordinator chooses its cutoff, and false once it is silent", () => {
+    const { trio, key } = holding(COUNTER);
+    const wouldEscape = (id: string) =>
+      trio.node(id).cutoffs.wouldEscape({ slot: slotOfKey(key), key }, RISE, trio.now);
+    const request = {
+      kind: "invalidateUpTo",
+      id: 1,
+      tags: [],
+      prefixes: ["key"],
+      version: 0,
+      notAfter: 0,
+    } as const;
+    trio.isLost = (_, { kind }) => kind === "invalidateRules";
+    trio.coordinator.removals.invalidate(request, { type: "client", client: 1, id: 1 }, trio.now);
+
+    trio.run(2 * PATIENCE_MS);
+    trio.lost.add("c");
+    trio.run(PATIENCE_MS);
+
+    expect(ALL.map(wouldEscape)).toEqual([true, true, false]);
+  });
+
+  test.each([
+    [50, false],
+    [500, true],
+    [600, false],
+  ])("wouldEscape for a rise from 100 to 600 and the cutoff %i is %s", (cutoff, expected) => {
+    const { trio, key } = holding(COUNTER);
+    const { cutoffs } = trio.a;
+
+    cutoffs.close(cutoffs.open({ prefixes: ["key"] }, trio.now), version(cutoff), trio.now);
+
+    expect(cutoffs.wouldEscape({ slot: slotOfKey(key), key }, RISE, trio.now)).toBe(expected);
+  });
+
   test("review drops an announcement once its cutoff is applied, and any after a minute", () => {
     const { cutoffs, store } = makeFixture(hashes);
     cutoffs.close(cutoffs.open({ prefixes: ["key"] }, at(0)), CUTOFF, at(0));
