@@ -108,7 +108,7 @@ export interface Encoded {
 }
 
 export interface LoaderPorts {
-  /** Sends a claim with the plan's timeout, or a write with the client's. */
+  /** Sends a claim with the plan's timeout, or a write with most of the client's. */
   call(request: CallRequest, plan: ClaimPlan): Promise<CallReply>;
   /** Gives up the right to load a key, even under overload. Never rejects. */
   release(request: Extract<CallRequest, { kind: "release" }>): Promise<void>;

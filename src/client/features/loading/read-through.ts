@@ -57,6 +57,11 @@ const EXPIRY_TABLE_SIZE = 4_096;
 const ignore = (): void => {};
 /** The end of a load goes first, because other clients wait for it. Its own caller does not. */
 const URGENT: Scheduling = Object.freeze({ priority: "urgent", isPatient: true, isSubCall: true });
+/**
+ * The part of the client's timeout that the store of a loaded value gets. Later calls on the key wait for it,
+ * and need the rest if it cannot succeed. With half, a paused node would make it fail.
+ */
+const STORE_SHARE = 0.75;
 const SUB_CALL = Object.freeze({ isSubCall: true });
 /** Error codes that mean the cache did not answer within the caller's timeout. */
 const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
@@ -76,7 +81,7 @@ export class ReadThrough {
     this.#driver = driver;
     this.#decode = driver.options.decode;
     this.#runner = runner;
-    const urgent = { ...URGENT, timeoutMs: driver.options.timeoutMs };
+    const urgent = { ...URGENT, timeoutMs: driver.options.timeoutMs * STORE_SHARE };
     const limits = (): CallLimits => ({ ...URGENT, deadlineMs: driver.nowMs() + driver.options.timeoutMs });
     const closing = new AbortController();
     this.#outages = new ReplicaOutages({
