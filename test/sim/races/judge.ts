@@ -57,10 +57,18 @@ function failureExcuse(race: Race, run: Run, side: number): string | undefined {
       index !== side && !(calls[index]! in READS) && other.returnedStep > run.calls[side]!.beganStep;
     if (mayBeApplied && run.calls.some(isRival)) return "unknown outcome of contended writes";
   }
-  if (!mayBeApplied || !calls.some((name, other) => other !== side && name.startsWith("flush")))
-    return undefined;
-  if (event !== undefined && calls[side]!.startsWith("flush")) return "two clears in a ring change";
-  return /\$other|transaction|move/.test(calls[side]!) ? "a transaction beside a clear" : undefined;
+  if (!mayBeApplied) return undefined;
+  const isBesideClear = calls.some((name, other) => other !== side && name.startsWith("flush"));
+  // To a new replica, an earlier clear with a version from the future looks like a concurrent one.
+  if (
+    event !== undefined &&
+    calls[side]!.startsWith("flush") &&
+    (isBesideClear || race.clock === "future clear")
+  )
+    return "two clears in a ring change";
+  return isBesideClear && /\$other|transaction|move/.test(calls[side]!)
+    ? "a transaction beside a clear"
+    : undefined;
 }
 
 /** The turns that the call may have taken. */
@@ -118,7 +126,8 @@ function isAwaited(race: Race, calls: readonly CallRecord[], side: number): bool
 
 /** A read must see the writes that have returned, and may see those in flight. */
 function hasReads(order: Order, states: readonly State[], race: Race, calls: readonly CallRecord[]): boolean {
-  return calls.every(({ seen, returnedStep }) => {
+  return calls.every(({ seen, returnedStep }, reader) => {
+    if (seen.startsWith("ERR_")) return mayReadFail(race, calls, reader);
     const required = order.findLastIndex(
       ({ side }, index) =>
         isAwaited(race, calls, side) &&
@@ -132,6 +141,18 @@ function hasReads(order: Order, states: readonly State[], race: Race, calls: rea
     const fits = ([entry]: State) =>
       entry === seen || (isInvalidating && seen === "none" && entry.endsWith("tagged"));
     return states.slice(required + 1).some(fits);
+  });
+}
+
+/**
+ * Whether the read had to wait for a write of its client that cannot succeed: a removal, which the client
+ * repeats, or the third call, which the caller makes just before it reads.
+ */
+function mayReadFail(race: Race, calls: readonly CallRecord[], reader: number): boolean {
+  return race.calls.some((name, side) => {
+    const isOfClient = callerOf(race, side) === callerOf(race, reader) && race.at[side] === "r1";
+    if (!isOfClient || isCommand(race.kind, name) || !calls[side]!.result.isFailure) return false;
+    return REMOVAL.test(name) || name.startsWith("delete") || (side > reader && !(name in READS));
   });
 }
 

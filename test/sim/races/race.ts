@@ -94,7 +94,13 @@ export async function runRace(cluster: RaceCluster, race: Race, schedule: Schedu
   }
   const isOver = await deliveries.run(schedule, () => race.calls.every((_, side) => side in calls));
   cluster.release();
-  return { calls: isOver ? calls : [], final: await stateOf(cluster, episode), deliveries: deliveries.done };
+  // A client that repeats a failed removal cannot read the key.
+  const reader =
+    race.event && calls.some(({ result }) => result.isFailure)
+      ? cluster.callers[0].process.connect()
+      : undefined;
+  const final = await stateOf(cluster, episode, reader);
+  return { calls: isOver ? calls : [], final, deliveries: deliveries.done };
 }
 
 /** What the model holds at the start, and after each turn; `undefined` if the order is impossible. */
@@ -151,9 +157,9 @@ async function begin(cluster: RaceCluster, { kind, start, clock }: Race): Promis
   return episode;
 }
 
-function stateOf(cluster: RaceCluster, episode: Episode): Promise<State> {
+function stateOf(cluster: RaceCluster, episode: Episode, reader?: Cache): Promise<State> {
   const [caller] = cluster.callers;
-  const readOf = (own: string) => read(caller.caches.r1, own, episode, "quorum");
+  const readOf = (own: string) => read(reader ?? caller.caches.r1, own, episode, "quorum");
   return cluster.perform(caller, () => Promise.all([readOf("a"), readOf("b")]));
 }
 

@@ -4,13 +4,14 @@
 import { expect, test } from "vitest";
 import { SHARED_LANE } from "../../../src/core/cluster/version-lanes.ts";
 import { NodeCore } from "../../../src/core/node-core.ts";
-import { FIRST_REPLICA_MS } from "../../../src/core/shared/failover-timing.ts";
+import { FIRST_REPLICA_MS, SILENCE_MS } from "../../../src/core/shared/failover-timing.ts";
 import type { Input, Now } from "../../../src/core/state-machine.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { budget } from "../../support/budget.ts";
+import { startScene } from "./client-scene.ts";
 import { RaceCluster } from "./cluster.ts";
 import { Explorer } from "./explorer.ts";
-import type { Race } from "./race.ts";
+import { type Race, runRace } from "./race.ts";
 
 const USUAL = {
   write: "quorum",
@@ -287,6 +288,61 @@ test("MULTI sees an async write that the key's first replica takes as it leaves"
 
   expect(await explorer.explore(race, 3)).toBeUndefined();
 });
+
+test.each<[string, Partial<Race> & Pick<Race, "calls" | "at" | "event">]>([
+  [
+    "COPY keeps an async set of its source that the first replica takes as it leaves",
+    {
+      ...{ write: "async", ahead: "out", calls: ["set", "multi copy $key $other replace"] },
+      ...{ at: ["replica", "r1"], event: { kind: "leave", step: 13 } },
+    },
+  ],
+  [
+    "A get after getOrSet succeeds when the loaded value cannot be stored on all replicas",
+    {
+      ...{ write: "all", start: "absent", calls: ["getOrSet", "touch"] },
+      ...{ at: ["r1", "out"], event: { kind: "crash r2", step: 0 } },
+    },
+  ],
+])("%s", async (_, given) => {
+  const fault = await explorer.replay({ ...USUAL, seed: 3, kind: "text", ...given }, "");
+
+  expect(fault && (await explorer.describe(fault, false))).toBeUndefined();
+});
+
+test("An async set returns at once when a view's clear() covers it on a first replica that is joining", async () => {
+  const race: Race = {
+    ...{ ...USUAL, write: "async", seed: 3, kind: "text", start: "absent", calls: ["clear", "set"] },
+    ...{ at: ["replica", "out"], event: { kind: "join", step: 3 } },
+  };
+  const cluster = await RaceCluster.start(race, { hashes: await loadHashes() });
+
+  const { calls } = await runRace(cluster, race, { script: [] });
+
+  expect(calls[1]!.result.text).toBe("true");
+  expect(calls[1]!.tookMs).toBeLessThan(SILENCE_MS);
+  expect(await explorer.replay(race, "")).toBeUndefined();
+});
+
+test.each(["crash", "pause"] as const)(
+  "A conditional set adds an invalidated tag after a %s of the node that began a view's clear()",
+  async (fault) => {
+    const { world, own } = await startScene();
+    world.connections.maybeHold = ({ target, messages }) => {
+      if (!messages.some(({ kind }) => kind === "invalidated")) return false;
+      world.connections.maybeHold = () => false;
+      world.queue.after(0, () => (fault === "crash" ? world.crash(target) : world.pause(target, 5_000)));
+      return false;
+    };
+    await own((cache) => cache.view("v:").clear());
+    await own((cache) => cache.set("v:k", "old"));
+    await own((cache) => cache.invalidateTags("t"));
+
+    const isSet = await own((cache) => cache.set("v:k", "new", { tags: ["t"], ifPresent: true }));
+
+    expect([isSet, await own((cache) => cache.get("v:k"))]).toEqual([true, "new"]);
+  },
+);
 
 test("An async delete that has to read the other replicas does not remove a set that it has missed", async () => {
   const calls = ["mset $key $value $other $value", "delete"];
