@@ -36,7 +36,7 @@ persistence:
   # Whether each node writes snapshots to a volume, so that entries survive a restart of all nodes.
   # Kubernetes does not allow changes to these three values after the installation.
   enabled: true
-  # The size of each volume. The default is the installed size, or else three times memoryMiB plus 1Gi,
+  # The size of each volume. The default is the installed size, or else four times memoryMiB,
   # and at least 4Gi. Set it if you deploy with `helm template` or Argo CD, which cannot see the installed size.
   size: ""
   # The default is the cluster's default storage class.

@@ -121,7 +121,7 @@ describe.runIf(await hasProgram("helm", ["version"]))("helm template", () => {
   test.each([
     ["image: { tag: 20261227 }", '"image:20261227"'],
     ["memoryMiB: 1024", 'storage: "4Gi"'],
-    ["memoryMiB: 8192", 'storage: "25Gi"'],
+    ["memoryMiB: 8192", 'storage: "32Gi"'],
     ["{ memoryMiB: 8192, persistence: { size: 40Gi } }", 'storage: "40Gi"'],
   ])("renders %s with %s", async (values, text) => {
     expect(await render(values)).toContain(text);

@@ -22,9 +22,9 @@ in a hash. The name starts with a letter, as the name of a Service must.
 {{- kindIs "float64" . | ternary (toJson .) . -}}
 {{- end -}}
 
-{{/* Room for two snapshots, a third that is being written, and 1Gi. */}}
+{{/* Room for two snapshots, a third that is being written, and the journals. */}}
 {{- define "ringhold.neededSize" -}}
-{{- max 4 (div (add (mul 3 .Values.memoryMiB) 2047) 1024) }}Gi
+{{- max 4 (div (add (mul 4 .Values.memoryMiB) 1023) 1024) }}Gi
 {{- end -}}
 
 {{/* `helm upgrade` keeps the installed size, because Kubernetes refuses to change it. */}}
