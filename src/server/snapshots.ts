@@ -284,8 +284,8 @@ export class Snapshots {
   }
 
   #maybeBeginPeriodic(): void {
-    if (this.#writing !== undefined || this.#abort.signal.aborted || this.#source?.lineage === undefined)
-      return;
+    const isBusy = this.#writing !== undefined || this.#next !== undefined;
+    if (isBusy || this.#abort.signal.aborted || this.#source?.lineage === undefined) return;
     this.#periodic = new AbortController();
     void this.#begin("periodic", this.#periodic.signal);
   }

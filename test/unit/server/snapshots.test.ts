@@ -323,6 +323,19 @@ test("write keeps only the journals of the last two snapshots", async () => {
   expect(filesOf(node.data, "journal")).toHaveLength(2);
 });
 
+test("write begins the only snapshot when the journal fills up just after the call", async () => {
+  const node = await running("operator");
+  const add = vi.spyOn(DataFolder.prototype, "add");
+  onTestFinished(() => add.mockRestore());
+
+  const written = node.snapshots.write();
+  overwrite(node, { from: 20, megabytes: 18 });
+  const addedEarly = add.mock.calls.length;
+  await written;
+
+  expect(addedEarly).toBe(0);
+});
+
 test("a journal that passes its limit is given up, until a snapshot that begins early has a new one", async () => {
   const node = await running();
   const key = "k".repeat(1_000);
