@@ -6,7 +6,7 @@ import type { CacheError } from "../base/errors.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
-import { replyBytesOf } from "../core/read/reply-size.ts";
+import { ReplySizes } from "../core/read/reply-size.ts";
 import { usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
@@ -99,6 +99,7 @@ export class NodeComponents {
   readonly #busyLoop: BusyLoopMonitor | undefined;
   /** `undefined` with a test double for the core. */
   readonly #store: Store | undefined;
+  readonly #replySizes: ReplySizes;
   readonly #largeSlots: LargeSlotMonitor | undefined;
   readonly #layout: LayoutMonitor;
   readonly #duplicates = new DuplicateNames();
@@ -128,6 +129,8 @@ export class NodeComponents {
       });
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
     this.#store = store;
+    const replySizes = new ReplySizes(store, this.#core.view);
+    this.#replySizes = replySizes;
     this.#largeSlots =
       this.#store && new LargeSlotMonitor({ store: this.#store, view: this.#core.view, logger });
     this.#layout = new LayoutMonitor(() => this.#core.plannedChange, logger);
@@ -148,7 +151,7 @@ export class NodeComponents {
     const rotationPorts = { peers, clients, redis, status, logger };
     const rotation = new CredentialRotation(options.name, credentials, rotationPorts);
     this.#rotation = rotation;
-    this.#clientRouter = new ClientRouter({ driver, clients, dashboard, snapshots, redis });
+    this.#clientRouter = new ClientRouter({ driver, clients, dashboard, snapshots, redis, replySizes });
     const peerPorts = { driver, peers, dashboard, rotation, watchers, redis };
     this.#peerRouter = new PeerRouter(options.name, {
       ...peerPorts,
@@ -407,7 +410,7 @@ export class NodeComponents {
       feed: (input) => this.#clientRouter.feed(input),
       onDenied: (user, remoteAddress, reason) => this.#denials.note(user, remoteAddress, reason),
       giveBack: (value) => this.#core.giveBack?.(value),
-      replyBytesOf: (key, select) => replyBytesOf(this.#store, key, select),
+      replyBytesOf: (key, select) => this.#replySizes.expect(key, select),
     });
   }
 
@@ -507,6 +510,7 @@ export class NodeComponents {
       gate: this.#endpoint.gate,
       barrier: this.#barrier,
       turns: this.#turns,
+      replySizes: this.#replySizes,
       // Redis clients do not retry a refusal, so their delay only makes background work yield.
       onRead: (count, turnMs) => {
         const nowMs = monotonicMs();

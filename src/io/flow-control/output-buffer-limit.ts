@@ -7,6 +7,8 @@
 // A large read counts from its start (`core/read/reply-size.ts`). Other large replies show only afterwards,
 // so each connection can overshoot the limit by one of those.
 
+import type { RoundRobinScheduler } from "./round-robin-scheduler.ts";
+
 /** A larger reply always waits for its connection's turn, and gets none while the limit is exceeded. */
 export const LARGE_REPLY_BYTES = 64 * 1024;
 /** A read in flight may hold the value of each of three replicas. */
@@ -19,6 +21,8 @@ export interface Reader {
   terminate(reason: string): void;
 }
 
+type Turns = Pick<RoundRobinScheduler, "nowMs" | "wake">;
+
 interface Waiting {
   readonly bytes: number;
   readonly sinceMs: number;
@@ -27,16 +31,18 @@ interface Waiting {
 /** Tracks buffered output per reader, and closes stalled readers while the limit is exceeded. */
 export class OutputBufferLimit {
   readonly #bytesMax: number;
-  readonly #nowMs: () => number;
+  readonly #turns: Turns;
   /** The connections with buffered output, ordered by when they last read any, oldest first. */
   readonly #readers = new Map<Reader, Waiting>();
   #bytes = 0;
   #reservedBytes = 0;
+  /** When `#reservedBytes` last changed. */
+  #reservedMs = 0;
 
-  /** @param nowMs Reads the monotonic clock. */
-  constructor(bytesMax: number, nowMs: () => number) {
+  /** @param turns Where the connections wait for room. */
+  constructor(bytesMax: number, turns: Turns) {
     this.#bytesMax = bytesMax;
-    this.#nowMs = nowMs;
+    this.#turns = turns;
   }
 
   /** Records how many bytes are now buffered for the reader; 0 for none, or when it has closed. */
@@ -48,23 +54,37 @@ export class OutputBufferLimit {
     const hasProgressed = before === undefined || bytes < before.bytes;
     if (hasProgressed) this.#readers.delete(reader);
     if (bytes > 0)
-      this.#readers.set(reader, { bytes, sinceMs: hasProgressed ? this.#nowMs() : before.sinceMs });
+      this.#readers.set(reader, { bytes, sinceMs: hasProgressed ? this.#turns.nowMs() : before.sinceMs });
+    if (before !== undefined && hasProgressed) this.#maybeWake();
   }
 
   /** Counts replies that have not reached their sockets yet. A negative number frees them. */
   reserve(bytes: number): void {
+    if (bytes === 0) return;
     this.#reservedBytes += bytes;
+    this.#reservedMs = this.#turns.nowMs();
+    if (bytes < 0) this.#maybeWake();
   }
 
   /** Disconnects stalled readers while the buffer limit is exceeded. Returns whether it is still exceeded. */
   isFull(): boolean {
-    while (this.#bytes + COPIES_IN_FLIGHT * this.#reservedBytes > this.#bytesMax) {
+    while (this.#isExceeded()) {
       const [oldest] = this.#readers;
-      if (oldest === undefined || this.#nowMs() - oldest[1].sinceMs < UNREAD_GRACE_MS) return true;
+      if (this.#turns.nowMs() - (oldest?.[1].sinceMs ?? this.#reservedMs) < UNREAD_GRACE_MS) return true;
+      // The commands that have room may be waiting for the keys of one that has none, so one more starts.
+      if (oldest === undefined) return false;
       const [reader] = oldest;
       this.setBuffered(reader, 0);
       reader.terminate("slow reader");
     }
     return false;
+  }
+
+  #isExceeded(): boolean {
+    return this.#bytes + COPIES_IN_FLIGHT * this.#reservedBytes > this.#bytesMax;
+  }
+
+  #maybeWake(): void {
+    if (!this.#isExceeded()) this.#turns.wake();
   }
 }

@@ -48,6 +48,11 @@ export class RoundRobinScheduler {
     this.#waiting.delete(step);
   }
 
+  /** Looks at the blocked steps in the next turn, because what blocked them may have ended. */
+  wake(): void {
+    this.#schedule();
+  }
+
   #schedule(): void {
     if (this.#isDue || this.#waiting.size === 0) return;
     this.#isDue = true;

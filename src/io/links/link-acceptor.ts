@@ -88,7 +88,7 @@ export class LinkAcceptor {
     this.#options = options;
     this.#roundRobin = options.turns ?? new RoundRobinScheduler();
     this.#limits = options.limits ?? resolveLinkLimits();
-    this.#unread = new OutputBufferLimit(this.#limits.unreadBytesMax, () => monotonicMs());
+    this.#unread = new OutputBufferLimit(this.#limits.unreadBytesMax, this.#roundRobin);
     this.#unfinished = new PartialFrameLimit(this.#limits.unfinishedBytesMax);
     for (const path of PATHS.values()) {
       const options = {

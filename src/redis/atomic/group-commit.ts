@@ -135,9 +135,11 @@ class GroupCommit {
   /** A batch must not be written if the connection of any of its jobs is abandoned. */
   #guardForAll(first: Keyspace): Keyspace {
     if (!(first instanceof GuardedKeyspace)) return first;
-    return new GuardedKeyspace(first.inner, first.stalls, () =>
-      this.#jobs.slice(0, this.#count).some(({ atomic }) => isAbandoned(atomic.keyspace)),
-    );
+    return new GuardedKeyspace(first.inner, {
+      stalls: first.stalls,
+      gate: first.gate,
+      isAbandoned: () => this.#jobs.slice(0, this.#count).some(({ atomic }) => isAbandoned(atomic.keyspace)),
+    });
   }
 
   /** Runs queued jobs in order on one shared view of the keys, up to the batch's size and time limits. */

@@ -14,11 +14,10 @@
 // 6. After a stall of the node, nothing starts until the socket has been read, and then no write if the
 //    client has closed it (`failover/stall-check.ts`).
 // 7. Otherwise the requests that were read before the client closed still run, until one meets an outage.
+//    Lookups are skipped once no reply can be sent.
 
 import type { Socket } from "node:net";
-import type { OutputBufferLimit } from "../../io/flow-control/output-buffer-limit.ts";
 import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
-import type { RoundRobinScheduler } from "../../io/flow-control/round-robin-scheduler.ts";
 import { TimeShare } from "../../io/flow-control/time-share.ts";
 import { OPEN_ACCESS } from "../../io/links/link.ts";
 import { fastMonotonicMs } from "../../io/time/clock.ts";
@@ -42,8 +41,8 @@ import { findSeries, noteEnd } from "../pipelining/script-series.ts";
 import { type LookupPorts, SharedLookups } from "../pipelining/shared-lookups.ts";
 import { findBatch, startBatch } from "../pipelining/write-batching.ts";
 import { maybeCoalesce } from "../pipelining/write-coalescing.ts";
-import { isWrite, keyIndexes } from "../protocol/command-table.ts";
-import { CommandError, errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
+import { isWrite } from "../protocol/command-table.ts";
+import { errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, PushReply, type Reply, ReplyWriter } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "../protocol/request-parser.ts";
@@ -67,8 +66,6 @@ const PUSH_CHUNK_BYTES = 16 * 1024;
 const ENDING_MS_MAX = 2_000;
 /** How long a client may take to read a large reply that holds up other clients. */
 const DRAIN_MS_MAX = 10_000;
-/** The commands that reply with the values of their keys. */
-const WHOLE_READS: ReadonlySet<string> = new Set(["get", "mget", "getex", "getdel", "getset"]);
 /** Limits for an unauthenticated connection, the same as in Redis: 10 arguments of 16 KiB. */
 const UNAUTHENTICATED_LIMITS: RequestLimits = {
   argumentsMax: 10,
@@ -77,11 +74,9 @@ const UNAUTHENTICATED_LIMITS: RequestLimits = {
 };
 
 export interface ConnectionPorts extends IntakePorts, LookupPorts {
-  readonly unread: OutputBufferLimit;
   readonly backlog: PushBacklog;
   readonly input: InputBudget;
   readonly barrier: Pick<ReadBarrier, "pass">;
-  readonly turns: RoundRobinScheduler;
   /** Reports commands that have been read, and how long they waited for the connection's turn. */
   onRead(count: number, waitedMs: number): void;
   readonly stalls: StallCheck;
@@ -127,8 +122,6 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #hasPush = false;
   /** The next parsed request, until the order admits it. */
   #next: Step | undefined;
-  /** The bytes to reserve for its reply. */
-  #nextBytes = 0;
   /** A request that waits for the node's start. Nothing is parsed after it. */
   #early: Request | undefined;
   #isAwake = false;
@@ -156,11 +149,10 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#ports = ports;
     this.#sinceMs = ports.nowMs();
     this.#presence = new ClientPresence(ports.stalls);
-    this.#keyspace = new GuardedKeyspace(
-      ports.services.keyspace,
-      ports.stalls,
-      () => this.#presence.isAbandoned,
-    );
+    this.#keyspace = new GuardedKeyspace(ports.services.keyspace, {
+      stalls: ports.stalls,
+      isAbandoned: () => this.#presence.isAbandoned,
+    });
     this.#budget = this.#newBudget();
     this.#lookups = new SharedLookups(ports.services.keyspace, this.#budget, ports);
     const parts = {
@@ -280,6 +272,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 
   callDone(call: Call): void {
+    if (call.keyspace instanceof GuardedKeyspace) call.keyspace.gate?.end();
     if (call.startMs !== undefined) {
       this.#ports.services.statistics.ended(call, fastMonotonicMs() - call.startMs, this.session);
       if (!isOutageReply(call.reply)) this.#holdUps.countCommand();
@@ -402,8 +395,6 @@ export class Connection implements SessionOutput, CallListener, Checked {
     const next = this.#next!; // parsed above or before
     // A request such as HELLO changes how replies are written, so the earlier ones must be written first.
     if (next.claim === ALONE ? this.#running.length > 0 : !this.#order.admits(next.claim)) return false;
-    if (this.#nextBytes > 0 && !this.#budget.allows(next.call, this.#nextBytes)) return false;
-    this.#budget.charge(next.call, this.#nextBytes);
     this.#next = undefined;
     this.#admit(next);
     return true;
@@ -444,22 +435,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#ports.services.counters.commandsTotal++;
     this.#next = request === OVERSIZED ? this.#intake.refuseOversized() : this.#intake.take(request);
     this.#next.call.inputEnd = this.#receivedBytes - this.#parser.pendingBytes;
-    this.#nextBytes = this.#replyBytesOf(this.#next.call);
     return true;
-  }
-
-  /** The shared lookups reserve room themselves. */
-  #replyBytesOf(call: Call): number {
-    const { spec, request, keyspace, isDone } = call;
-    if (keyspace === this.#lookups || isDone || !WHOLE_READS.has(spec.name)) return 0;
-    request.database = this.session.database;
-    try {
-      return keyIndexes(spec, request).reduce((sum, at) => sum + this.#ports.replyBytesOf(call.key(at)), 0);
-    } catch (error) {
-      // The command fails with its invalid key when it runs.
-      if (error instanceof CommandError) return 0;
-      throw error;
-    }
   }
 
   #admit(step: Step): void {
@@ -483,6 +459,11 @@ export class Connection implements SessionOutput, CallListener, Checked {
     // The write of a grouped command may be stored already.
     if (!isGrouped && this.#isRefused(call)) {
       call.done(errorOf(this.#isDismissed ? notRunAfter(this.#outageReply) : ABANDONED, true));
+      return;
+    }
+    // Nobody would get the value, and reading it would take the room of other clients.
+    if (this.#isReset && call.keyspace === this.#lookups) {
+      call.done(null);
       return;
     }
     call.startMs = fastMonotonicMs();

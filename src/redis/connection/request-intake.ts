@@ -17,6 +17,7 @@ import {
 } from "../order/command-claims.ts";
 import type { Claim } from "../order/command-order.ts";
 import { isPlainWrite } from "../pipelining/ordered-writes.ts";
+import { ReadAllowance, type ReadAllowancePorts } from "../pipelining/read-allowance.ts";
 import type { SeriesStep } from "../pipelining/script-series.ts";
 import { type CommandSpec, fitsArity, isOnData } from "../protocol/command-table.ts";
 import { inNoDatabase, NOT_AN_INTEGER, selectError, unknownCommand, wrongArity } from "../protocol/errors.ts";
@@ -36,7 +37,7 @@ const LOADING = new ErrorReply("LOADING Ringhold is joining its cluster");
 /** A parsed request. Its call has already ended if the request was refused or only queued. */
 export type Step = SeriesStep;
 
-export interface IntakePorts {
+export interface IntakePorts extends ReadAllowancePorts {
   readonly services: Services;
   readonly limits: RequestLimits;
   /** Whether requests on different keys may take effect in any order. */
@@ -94,13 +95,12 @@ export class RequestIntake {
     }
     if (this.#session.queue !== undefined && !OUTSIDE_QUEUE.has(spec.name))
       return this.#answered(this.#enqueue(spec, request));
-    const call = new Call(
-      spec,
-      request,
-      tracked ?? this.#keyspaceFor(command, request),
-      this.#parts.listener,
-    );
-    if (spec.name === "exec") call.transaction = takeTransaction(this.#session);
+    const transaction = spec.name === "exec" ? takeTransaction(this.#session) : undefined;
+    const keyspace =
+      (tracked === undefined ? this.#sharedKeyspace(command, request) : undefined) ??
+      this.#parts.keyspace.forCommand(new ReadAllowance(this.#ports, transaction?.queue), tracked);
+    const call = new Call(spec, request, keyspace, this.#parts.listener);
+    call.transaction = transaction;
     return { call, handler: command.handler, claim: this.#claimOf(call) };
   }
 
@@ -112,10 +112,10 @@ export class RequestIntake {
     return { call, handler: NO_HANDLER, claim: NO_KEYS };
   }
 
-  #keyspaceFor({ spec, isLookup }: Command, request: Request): Keyspace {
+  /** The keyspace in which the command shares work with others of its connection, if there is one. */
+  #sharedKeyspace({ spec, isLookup }: Command, request: Request): Keyspace | undefined {
     if (isLookup && (spec.hasOneKey || request.length - 1 <= STARTED_AT_ONCE)) return this.#parts.lookups;
-    const { writes, keyspace } = this.#parts;
-    return !this.#ports.isUnordered && isPlainWrite(spec, request) ? writes : keyspace;
+    return !this.#ports.isUnordered && isPlainWrite(spec, request) ? this.#parts.writes : undefined;
   }
 
   /** The keyspace of a connection with client-side caching; `undefined` for any other. */
@@ -129,7 +129,7 @@ export class RequestIntake {
     // CLIENT CACHING applies to the next command, or to a whole transaction.
     const isKept = spec.container === "client" || spec.name === "multi" || this.#session.queue !== undefined;
     if (!isKept || spec.name === "exec" || spec.name === "discard") tracking.isExcepted = false;
-    return this.#parts.keyspace.around(keyspace);
+    return keyspace;
   }
 
   #claimOf(call: Call): Claim {

@@ -1,9 +1,10 @@
 // Stops the writes of an abandoned connection (`client-presence.ts`). Refusing its commands is not enough:
 // a script, a transaction or a queued SET that began before a stall starts its write afterwards.
+// The keyspace of one command also passes its reads through a gate (`pipelining/read-allowance.ts`).
 
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
-import type { Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
+import type { Keyspace, ReadGate, Waiter, Wanted } from "../keyspace/keyspace.ts";
 import { localFailure } from "../protocol/errors.ts";
 import type { StallCheck } from "./stall-check.ts";
 
@@ -12,20 +13,29 @@ export const ABANDONED: Failure = localFailure(
   "The node stalled, and has dropped the waiting writes of this closed connection",
 );
 
+interface Guard {
+  readonly stalls: StallCheck;
+  readonly isAbandoned: () => boolean;
+  readonly gate?: ReadGate | undefined;
+}
+
 export class GuardedKeyspace implements Keyspace {
   readonly isPrivateView = false;
   readonly inner: Keyspace;
   readonly stalls: StallCheck;
   readonly isAbandoned: () => boolean;
+  readonly gate: ReadGate | undefined;
 
-  constructor(inner: Keyspace, stalls: StallCheck, isAbandoned: () => boolean) {
+  constructor(inner: Keyspace, { stalls, isAbandoned, gate }: Guard) {
     this.inner = inner;
     this.stalls = stalls;
     this.isAbandoned = isAbandoned;
+    this.gate = gate;
   }
 
   get(key: string, want: Wanted, waiter: Waiter, read?: ReadMode): void {
-    this.inner.get(key, want, waiter, read);
+    if (this.gate === undefined) this.inner.get(key, want, waiter, read);
+    else this.gate.admit(key, want, () => this.inner.get(key, want, waiter, read));
   }
 
   write(key: string, change: Change, waiter: Waiter): void {
@@ -34,9 +44,9 @@ export class GuardedKeyspace implements Keyspace {
     else this.inner.write(key, change, waiter);
   }
 
-  /** Puts the same guard around another keyspace. */
-  around(inner: Keyspace): GuardedKeyspace {
-    return new GuardedKeyspace(inner, this.stalls, this.isAbandoned);
+  /** The keyspace of one command, with the same guard. */
+  forCommand(gate: ReadGate, inner = this.inner): GuardedKeyspace {
+    return new GuardedKeyspace(inner, { stalls: this.stalls, isAbandoned: this.isAbandoned, gate });
   }
 }
 

@@ -14,7 +14,7 @@ import type { Change } from "../../core/messages/values.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { RequestMetrics } from "../contract/server-dependencies.ts";
 import { copyOf } from "../keyspace/fan-out.ts";
-import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
+import { type Answer, type Keyspace, selectionIn, type Waiter, type Wanted } from "../keyspace/keyspace.ts";
 import type { ReplyBudget } from "./reply-budget.ts";
 
 /** Lookups in one round of a key. Each may return a large part of the entry. */
@@ -86,8 +86,7 @@ export class SharedLookups implements Keyspace {
   }
 
   get(key: string, want: Wanted, waiter: Waiter): void {
-    const bytes =
-      want === "exists" ? 0 : this.#ports.replyBytesOf(key, typeof want === "string" ? undefined : want);
+    const bytes = want === "exists" ? 0 : this.#ports.replyBytesOf(key, selectionIn(want));
     const read = { call: this.reader!, want, bytes, isCharged: false, waiter }; // only a started call reads
     const queue = this.#queues.size === 0 ? undefined : this.#queues.get(key);
     if (queue === undefined) {

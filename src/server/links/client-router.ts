@@ -3,6 +3,7 @@
 // dashboard.
 
 import type { ClientReply, CommandReply } from "../../core/messages/replies.ts";
+import type { ReplySizes } from "../../core/read/reply-size.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { REDIS_CLIENT_HANDLE } from "../../redis/contract/internal-client-id.ts";
@@ -18,6 +19,7 @@ export interface ClientRouterPorts {
   readonly driver: Driver;
   readonly clients: ClientLinks;
   readonly dashboard: DashboardApi;
+  readonly replySizes: ReplySizes;
   /** `undefined` when persistence is off. */
   readonly snapshots: Snapshots | undefined;
   /** `undefined` when the Redis server is disabled. */
@@ -44,6 +46,7 @@ export class ClientRouter {
   /** Delivers a reply to where its request came from: the dashboard, the Redis server or a connection. */
   reply(client: ClientHandle, message: ClientReply, atMs: number, isPart?: boolean): void {
     const ports = this.#ports;
+    if (message.kind === "got") ports.replySizes.note(message.value.length);
     if (client === DASHBOARD_HANDLE) ports.dashboard.lookup.reply(message);
     else if (client !== REDIS_CLIENT_HANDLE) ports.clients.reply(client, message, atMs, isPart);
     else if (message.kind === "topology") ports.redis()?.clusterChanged();

@@ -173,7 +173,7 @@ export class SimulatedConnections {
       reconnects: new ReconnectPolicy(() => this.hasQuorum),
       onClose: (connection: Connection) => this.#connections.delete(connection),
       replyBytesOf: () => 0,
-      unread: new OutputBufferLimit(Number.POSITIVE_INFINITY, () => 0),
+      unread: new OutputBufferLimit(Number.POSITIVE_INFINITY, { nowMs: () => 0, wake: nothing }),
       metrics: { hotKeys: { read: nothing }, read: nothing },
       onHeldUp: (_: Connection, ms: number) => (this.heldUpMs += ms),
     } as unknown as ConnectionPorts;

@@ -43,28 +43,38 @@ test.each(["one", "quorum"] as const)("the SDK gets a burst of large values in m
   expect(new Set(await Promise.all(sizes))).toEqual(new Set([PAGE.length]));
 });
 
-test("Redis clients that read nothing take bounded memory, are closed, and let another read", async () => {
-  const port = Number(nodes[0]!.redisAddress!.split(":").at(-1));
-  const stalled = range(40).map(() => createConnection(port, "127.0.0.1").on("error", () => {}));
-  onTestFinished(() => {
-    for (const socket of stalled) socket.destroy();
-  });
-  await Promise.all(
-    stalled.map((socket) => socket.write("GET none\r\n".repeat(100)) && once(socket, "data")),
-  );
-  const patient = await dial(nodes[0]!);
+const SIX = KEYS.slice(0, 6);
 
-  const growth = await growthOf(async () => {
-    const gets = KEYS.map((key) => `GET ${key}\r\n`).join("");
-    for (const socket of stalled) socket.pause().write(gets.repeat(20));
-    await expect
-      .poll(() => patient.ask("info"), { timeout: 30_000 })
-      .toMatch(/client_output_buffer_limit_disconnections:[1-9]/);
-    expect(await patient.ask(`get ${KEYS[0]}`)).toHaveLength(PAGE.length + 12);
-  });
+test.each([
+  ["GET", 20, KEYS.map((key) => `GET ${key}\r\n`).join("")],
+  ["EXEC", 2, `MULTI\r\n${SIX.map((key) => `GET ${key}\r\n`).join("")}EXEC\r\n`],
+  ["EXEC on one key", 2, `MULTI\r\n${`GET ${KEYS[0]}\r\n`.repeat(12)}EXEC\r\n`],
+  ["EVAL", 2, `EVAL "return redis.call('mget', unpack(ARGV))" 0 ${SIX.join(" ")}\r\n`],
+])(
+  "Redis clients that read no reply to %s take bounded memory, are closed, and let another read",
+  async (_name, times, commands) => {
+    const port = Number(nodes[0]!.redisAddress!.split(":").at(-1));
+    const stalled = range(40).map(() => createConnection(port, "127.0.0.1").on("error", () => {}));
+    onTestFinished(() => {
+      for (const socket of stalled) socket.destroy();
+    });
+    await Promise.all(
+      stalled.map((socket) => socket.write("GET none\r\n".repeat(100)) && once(socket, "data")),
+    );
+    const patient = await dial(nodes[0]!);
+    const closedCount = async () => Number(/limit_disconnections:(\d+)/.exec(await patient.ask("info"))![1]);
+    const closedBefore = await closedCount();
 
-  expect(growth).toBeLessThan(300);
-}, 90_000);
+    const growth = await growthOf(async () => {
+      for (const socket of stalled) socket.pause().write(commands.repeat(times));
+      await expect.poll(closedCount, { timeout: 30_000 }).toBeGreaterThan(closedBefore);
+      expect(await patient.ask(`get ${KEYS[0]}`)).toHaveLength(PAGE.length + 12);
+    });
+
+    expect(growth).toBeLessThan(300);
+  },
+  90_000,
+);
 
 test("a Redis pipeline of large and small reads gets all replies in order", async () => {
   const redis = await dial(nodes[0]!);

@@ -10,8 +10,8 @@ class Reader {
 }
 
 function make(count: number) {
-  const clock = { nowMs: 0 };
-  const unread = new OutputBufferLimit(100, () => clock.nowMs);
+  const clock = { nowMs: 0, wakes: 0 };
+  const unread = new OutputBufferLimit(100, { nowMs: () => clock.nowMs, wake: () => void clock.wakes++ });
   const readers = Array.from({ length: count }, () => new Reader());
   const cut = () => readers.flatMap(({ cutFor }, index) => (cutFor === undefined ? [] : [index]));
   return { clock, unread, readers, cut };
@@ -53,6 +53,32 @@ describe("OutputBufferLimit", () => {
     clock.nowMs = 1_000_000;
 
     expect([unread.isFull(), cut()]).toEqual([false, []]);
+  });
+
+  test("wakes the waiting connections once a reader or a read has made room", () => {
+    const { clock, unread, readers } = make(1);
+    unread.setBuffered(readers[0]!, 200);
+    unread.reserve(10);
+
+    unread.setBuffered(readers[0]!, 90);
+    expect(clock.wakes).toBe(0);
+    unread.reserve(-10);
+    unread.setBuffered(readers[0]!, 0);
+
+    expect(clock.wakes).toBe(2);
+  });
+
+  test("isFull lets one more read start when the reservations have not changed for two seconds", () => {
+    const { clock, unread } = make(0);
+    unread.reserve(50);
+
+    clock.nowMs = 1_999;
+    expect(unread.isFull()).toBe(true);
+    clock.nowMs = 2_000;
+    expect(unread.isFull()).toBe(false);
+    unread.reserve(1);
+
+    expect(unread.isFull()).toBe(true);
   });
 
   test("counts only a shrinking buffer as a reader's progress", () => {

@@ -12,7 +12,7 @@ const FULL_FRAME = new Uint8Array(128);
 function startNode() {
   let nowMs = 0;
   const turns = new RoundRobinScheduler({ nowMs: () => nowMs });
-  const sharing = { turns, unread: new OutputBufferLimit(1, () => nowMs) };
+  const sharing = { turns, unread: new OutputBufferLimit(1, turns) };
   const connect = () => {
     const link = { handled: [] as number[], waitedMs: 0, isPaused: false, hasRoom: true, sent: 0 };
     const inbox = new RequestInbox(sharing, {
@@ -38,10 +38,8 @@ function startNode() {
 
 /** Links whose requests are reads. Each byte of a frame is the size of a reply, in units of 100 kB. */
 function startReaders(count: number) {
-  const sharing = {
-    turns: new RoundRobinScheduler({ nowMs: () => 0 }),
-    unread: new OutputBufferLimit(30_000_000, () => 0),
-  };
+  const turns = new RoundRobinScheduler({ nowMs: () => 0 });
+  const sharing = { turns, unread: new OutputBufferLimit(30_000_000, turns) };
   return Array.from({ length: count }, () => {
     const [sizes, started]: [number[], number[]] = [[], []];
     const inbox = new RequestInbox(sharing, {

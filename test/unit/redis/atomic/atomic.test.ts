@@ -112,6 +112,7 @@ function run<T>(
     keyspace,
     edits: new EditQueue(),
     reservations: new ReadReservations(keyspace),
+    localSize: () => 0,
     valueBytesMax: 2 ** 28,
     store: () => undefined,
     wallMs: () => NOW_MS,
