@@ -1,5 +1,5 @@
 // V8 flags for a `ringhold node` process. An embedded node sets none: they would affect its application.
-// V8 prints an error for a flag that it does not know, so some are set only on Node.js 20.
+// V8 prints an error for a flag that it does not know, so most are set only on one version of Node.js.
 
 import { spawnSync } from "node:child_process";
 import { type MemoryLimit, tightestLimit } from "../../server/resources/memory-limits.ts";
@@ -16,6 +16,11 @@ const OPTIMIZE_CHEAPLY = [
   "--no-turbo-loop-peeling",
 ];
 const COLLECT_LATE = "--heap-growing-percent=200";
+/**
+ * V8 collects young buffers once they take twice this size. With the default of Node.js 24, that is also when
+ * it starts a full collection. Set after startup, the flag leaves the young generation its size.
+ */
+const COLLECT_BUFFERS_EARLY = "--scavenger-max-new-space-capacity-mb=4";
 
 /** The heap may hold more garbage only if this much memory is left beside a full store. */
 const SPARE_BYTES_MIN = 2 ** 30;
@@ -26,7 +31,8 @@ const SPARE_BYTES_MIN = 2 ** 30;
  * hottest functions, and does not inline. Without any optimization, the code used up the whole quota.
  */
 export function smallQuotaFlags(runtime: Runtime): string[] {
-  return withoutGiven(["--no-turbo-inlining", ...(isNode20(runtime) ? [OPTIMIZE_LATE] : [])], runtime);
+  const others = isNode20(runtime) ? [OPTIMIZE_LATE] : bufferFlags(runtime);
+  return withoutGiven(["--no-turbo-inlining", ...others], runtime);
 }
 
 /**
@@ -35,7 +41,7 @@ export function smallQuotaFlags(runtime: Runtime): string[] {
  * heap, so that values of some kilobytes cause several full collections a second.
  */
 export function servingFlags(runtime: Runtime, mayGrowHeap: boolean): string[] {
-  if (!isNode20(runtime)) return [];
+  if (!isNode20(runtime)) return withoutGiven(bufferFlags(runtime), runtime);
   return withoutGiven([OPTIMIZE_EARLY, ...OPTIMIZE_CHEAPLY, ...(mayGrowHeap ? [COLLECT_LATE] : [])], runtime);
 }
 
@@ -64,6 +70,11 @@ export async function setV8Flags(flags: readonly string[]): Promise<void> {
   if (flags.length === 0) return;
   const v8 = await import("node:v8");
   for (const flag of flags) v8.setFlagsFromString(flag);
+}
+
+/** Node.js 22 does not need the flag, and 26 lacks it. */
+function bufferFlags({ version }: Runtime): string[] {
+  return version.startsWith("v24.") ? [COLLECT_BUFFERS_EARLY] : [];
 }
 
 function isNode20({ version }: Runtime): boolean {

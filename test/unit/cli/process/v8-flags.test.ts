@@ -11,7 +11,8 @@ const GIB = 2 ** 30;
 
 test.each([
   ["v20.19.0", [], ["--no-turbo-inlining", "--interrupt-budget=400000"]],
-  ["v24.0.0", [], ["--no-turbo-inlining"]],
+  ["v24.0.0", [], ["--no-turbo-inlining", "--scavenger-max-new-space-capacity-mb=4"]],
+  ["v26.0.0", [], ["--no-turbo-inlining"]],
   ["v20.19.0", ["--turbo_inlining", "--interrupt-budget=1"], []],
 ])("smallQuotaFlags on Node.js %s started with %j returns %j", (version, execArgv, flags) => {
   expect(smallQuotaFlags({ version, execArgv })).toEqual(flags);
@@ -41,8 +42,12 @@ test("servingFlags omits only the flags that the user gave, in any spelling", ()
   expect(servingFlags({ version: "v20.19.0", execArgv }, false)).toEqual(["--max-inlined-bytecode-size=60"]);
 });
 
-test("servingFlags returns none on a later Node.js", () => {
-  expect(servingFlags({ version: "v24.0.0", execArgv: [] }, true)).toEqual([]);
+test.each([
+  ["v22.0.0", []],
+  ["v24.0.0", ["--scavenger-max-new-space-capacity-mb=4"]],
+  ["v26.0.0", []],
+])("servingFlags on Node.js %s returns %j", (version, flags) => {
+  expect(servingFlags({ version, execArgv: [] }, true)).toEqual(flags);
 });
 
 test("the running Node.js accepts all flags that are chosen for it", () => {
