@@ -7,7 +7,7 @@
 // Byte arrays are decoded without copying. Unknown kinds are skipped, for forward compatibility.
 
 import type { Message } from "../core/messages/message.ts";
-import { PackedReader, PackedWriter } from "./column-packing.ts";
+import { type Borrowed, PackedReader, PackedWriter } from "./column-packing.ts";
 import { columnsOf, readRun, writeRun } from "./columnar-messages.ts";
 import { check, InvalidField } from "./field-codecs.ts";
 import { FRAME_ITEMS_MAX } from "./limits.ts";
@@ -46,13 +46,15 @@ const sharedFrames = new WeakMap<Message, Uint8Array>();
 const areShared = new WeakSet<Uint8Array>();
 
 /**
- * Encodes the messages, in order, as one frame, copying their byte arrays. The caller must not modify the
- * result: a broadcast is encoded once and shared.
+ * Encodes the messages, in order, as one frame. The caller must not modify the result: a broadcast is encoded
+ * once and shared.
+ *
+ * @param borrowed Receives the large values, which the result then lacks. Without it, all are copied.
  */
-export function encodeFrame(messages: readonly Message[]): Uint8Array {
+export function encodeFrame(messages: readonly Message[], borrowed?: Borrowed[]): Uint8Array {
   const [first] = messages;
   const isShared = messages.length === 1 && (first?.kind === "topology" || first?.kind === "topologyUpdate");
-  if (first === undefined || !isShared) return encode(messages);
+  if (first === undefined || !isShared) return encode(messages, borrowed);
   let frame = sharedFrames.get(first);
   if (frame === undefined) {
     frame = encode(messages);
@@ -62,8 +64,8 @@ export function encodeFrame(messages: readonly Message[]): Uint8Array {
   return frame;
 }
 
-function encode(messages: readonly Message[]): Uint8Array {
-  writer.begin();
+function encode(messages: readonly Message[], borrowed?: Borrowed[]): Uint8Array {
+  writer.begin(borrowed);
   writer.byte(ARRAY_32);
   const countAt = writer.reserveUint32();
   writer.byte(FRAME_VERSION);
@@ -86,8 +88,9 @@ function encode(messages: readonly Message[]): Uint8Array {
     writer.byte(0x100 - code);
     writer.byte(BYTES_32);
     const lengthAt = writer.reserveUint32();
+    const runAt = writer.length + writer.borrowedBytes;
     writeRun(columns, end - start === messages.length ? messages : messages.slice(start, end), writer);
-    writer.patchUint32(lengthAt, writer.length - lengthAt - 4);
+    writer.patchUint32(lengthAt, writer.length + writer.borrowedBytes - runAt);
     start = end;
   }
   writer.patchUint32(countAt, groups + 1);

@@ -34,6 +34,8 @@ const SPARES_MAX = 4;
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
 /** A pooled buffer is reused only if it is at most this many times the size needed. */
 const SPARE_EXCESS = 4;
+/** From this size on, a separate part of a socket write costs less than the memory for a copy. */
+const BORROWED_BYTES_MIN = 8 * 1024;
 /** Up to this many bytes, a loop is faster than `TypedArray.set`. */
 const LOOP_BYTES_MAX = 24;
 /** Up to this many characters, such as a single key, a loop is faster than `TextEncoder`. */
@@ -45,6 +47,12 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 /** A scratch array for numbers being encoded or decoded, reused from column to column. */
 export type Scratch = Float64Array<ArrayBuffer>;
 
+/** Bytes that belong at offset `at` of a frame, and were not copied there. */
+export interface Borrowed {
+  readonly at: number;
+  readonly bytes: Uint8Array;
+}
+
 /** Writes one frame at a time: call {@link begin}, then the write methods, then {@link finish}. */
 export class PackedWriter {
   #bytes = new Uint8Array(BLOCK_BYTES);
@@ -55,8 +63,14 @@ export class PackedWriter {
   #shared: { readonly bytes: Uint8Array<ArrayBuffer>; readonly end: number } | undefined;
   readonly #spares: Uint8Array<ArrayBuffer>[] = [];
   #scratch: Scratch = new Float64Array(256);
+  #borrowed: Borrowed[] | undefined;
+  /** The bytes that this frame has borrowed, which {@link length} leaves out. */
+  borrowedBytes = 0;
 
-  begin(): void {
+  /** @param borrowed Receives the frame's large byte arrays. Without it, they are copied like the others. */
+  begin(borrowed?: Borrowed[]): void {
+    this.#borrowed = borrowed;
+    this.borrowedBytes = 0;
     this.#start = this.#end;
     if (this.#bytes.length - this.#end < ROOM_BYTES_MIN) this.#replace(BLOCK_BYTES);
   }
@@ -64,6 +78,7 @@ export class PackedWriter {
   /** The bytes written since {@link begin}. The caller owns them: later frames do not overwrite them. */
   finish(): Uint8Array {
     const frame = this.#bytes.subarray(this.#start, this.#end);
+    this.#borrowed = undefined;
     if (this.#shared !== undefined) {
       const { bytes, end } = this.#shared;
       this.#shared = undefined;
@@ -87,10 +102,10 @@ export class PackedWriter {
 
   /**
    * A read-only view of the bytes written since offset `start`, which stays valid after the frame is sent.
-   * `undefined` for large frames, whose memory is reused.
+   * `undefined` for large frames, whose memory is reused, and for those with borrowed bytes.
    */
   writtenSince(start: number): Uint8Array | undefined {
-    const isKept = this.#bytes.length <= BLOCK_BYTES;
+    const isKept = this.#bytes.length <= BLOCK_BYTES && this.borrowedBytes === 0;
     return isKept ? this.#bytes.subarray(this.#start + start, this.#end) : undefined;
   }
 
@@ -220,19 +235,27 @@ export class PackedWriter {
     return true;
   }
 
-  /** Writes a column of byte arrays, copying them into the frame. */
+  /** Writes a column of byte arrays. */
   bytes(values: readonly Uint8Array[]): void {
     const count = values.length;
     const lengths = this.scratch(count);
+    const borrowed = this.#borrowed;
     let total = 0;
     for (let index = 0; index < count; index++) {
       const { length } = values[index]!;
       lengths[index] = length;
-      total += length;
+      if (length < BORROWED_BYTES_MIN || borrowed === undefined) total += length;
     }
     this.numbers(lengths, count);
     this.#ensure(total);
-    for (let index = 0; index < count; index++) this.#copy(values[index]!);
+    for (let index = 0; index < count; index++) {
+      const bytes = values[index]!;
+      if (bytes.length < BORROWED_BYTES_MIN || borrowed === undefined) this.#copy(bytes);
+      else {
+        borrowed.push({ at: this.length, bytes });
+        this.borrowedBytes += bytes.length;
+      }
+    }
   }
 
   #copy(bytes: Uint8Array): void {

@@ -83,7 +83,7 @@ export interface Link {
   readonly remote: RemoteIdentity;
   /** The `host:port` of the socket's remote end, for logs. */
   readonly remoteAddress: string;
-  /** Queues a message for this event loop turn's frame. Its byte arrays must not change until it is sent. */
+  /** Queues a message for this event loop turn's frame. Its byte arrays are not copied: never change one. */
   send(message: Message): void;
   /** Bytes accepted by {@link send} that the operating system has not taken yet. */
   readonly bufferedBytes: number;
@@ -119,7 +119,7 @@ export interface LinkHandlers {
   onProgress?(): void;
   /** Called for a message that was not sent because it exceeds the frame size limit by itself. */
   onOversized?(message: Message, reason: string): void;
-  /** Called with the messages just copied into a large outgoing frame. Their buffers may now be reused. */
+  /** Called once the socket has written a frame with large values. Their buffers may now be reused. */
   onLargeWritten?(messages: readonly Message[]): void;
 }
 

@@ -23,6 +23,7 @@ import type WebSocket from "ws";
 import type { Message, Path } from "../../core/messages/message.ts";
 import { isInProtocol } from "../../core/messages/protocol.ts";
 import { decodeFrame, encodeFrame, releaseFrame } from "../../wire/codec.ts";
+import type { Borrowed } from "../../wire/column-packing.ts";
 import type { FrameCost } from "../../wire/field-codecs.ts";
 import { FRAME_ITEMS_MAX, type LinkLimits } from "../../wire/limits.ts";
 import { costOf } from "../../wire/schema.ts";
@@ -32,7 +33,7 @@ import { watchTransfers } from "../flow-control/transfer-progress.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../time/real-timers.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
 import { RequestInbox, type Sharing } from "./request-inbox.ts";
-import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
+import { frameHeader, SHORT_FRAME_BYTES_MAX, shortFrame } from "./websocket-frame.ts";
 
 /** Close codes of RFC 6455, section 7.4.1. */
 export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003, policy: 1008 } as const;
@@ -43,8 +44,11 @@ const CLOSE_TIMEOUT_MS = 1_000;
 /** A frame's maximum overhead, in bytes and msgpack items, for its message array and protocol version. */
 const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
 
-/** After a frame of at least this size is sent, its buffer is returned to the encoder's pool. */
-const LARGE_FRAME_BYTES = 64 * 1024;
+/**
+ * A batch with more bytes takes several frames. The peer then works on one while the next arrives, and holds
+ * its buffers so briefly that the garbage collector need not promote them.
+ */
+const BATCH_BYTES_MAX = 256 * 1024;
 
 // High and low watermarks of buffered output: reading pauses above the first and resumes below the second.
 // One megabyte keeps a 10 Gbit/s reader busy for a millisecond.
@@ -255,7 +259,7 @@ export class WebSocketLink implements Link, Writer {
       this.#batchTimer = undefined;
     }
     const queue = this.#queue;
-    const bytesMax = this.#parts.limits.frameBytesMax[this.path];
+    const bytesMax = Math.min(BATCH_BYTES_MAX, this.#parts.limits.frameBytesMax[this.path]);
     const fits =
       this.#queuedBytes + FRAME_COST.bytes <= bytesMax &&
       this.#queuedItems + FRAME_COST.items <= FRAME_ITEMS_MAX;
@@ -287,33 +291,36 @@ export class WebSocketLink implements Link, Writer {
 
   #sendFrame(batch: readonly Message[]): void {
     const { webSocket, socket, limits, isDialler } = this.#parts;
-    const frame = encodeFrame(batch);
-    if (frame.length > limits.frameBytesMax[this.path]) {
+    if (webSocket.readyState !== webSocket.OPEN) return;
+    const borrowed: Borrowed[] = [];
+    const frame = encodeFrame(batch, borrowed);
+    let { length } = frame;
+    for (const { bytes } of borrowed) length += bytes.length;
+    if (length > limits.frameBytesMax[this.path]) {
       // Batches are already split to fit the frame size limit, so this is a single oversized message.
-      for (const message of batch) {
-        this.#handlers?.onOversized?.(message, `a ${message.kind} of ${frame.length} bytes`);
-      }
+      for (const message of batch)
+        this.#handlers?.onOversized?.(message, `a ${message.kind} of ${length} bytes`);
       return;
     }
-    if (frame.length <= SHORT_FRAME_BYTES_MAX && this.#isFlowing()) {
+    // Without backpressure, a small frame needs no completion callback.
+    if (length <= SHORT_FRAME_BYTES_MAX && webSocket.bufferedAmount === 0 && !webSocket.isPaused) {
       socket.write(shortFrame(frame, isDialler));
       return;
     }
-    if (frame.length < LARGE_FRAME_BYTES) {
-      webSocket.send(frame, this.#onSent);
-      return;
+    socket.cork();
+    socket.write(frameHeader(length, isDialler));
+    let from = 0;
+    for (const { at, bytes } of borrowed) {
+      if (at > from) socket.write(frame.subarray(from, at));
+      socket.write(bytes);
+      from = at;
     }
-    this.#handlers?.onLargeWritten?.(batch);
-    webSocket.send(frame, () => {
+    socket.write(frame.subarray(from), () => {
       releaseFrame(frame);
+      this.#handlers?.onLargeWritten?.(batch);
       this.#onSent();
     });
-  }
-
-  /** Whether the socket has no backpressure. A small frame can then be sent without a completion callback. */
-  #isFlowing(): boolean {
-    const { webSocket } = this.#parts;
-    return webSocket.readyState === webSocket.OPEN && webSocket.bufferedAmount === 0 && !webSocket.isPaused;
+    socket.uncork();
   }
 
   /** Reports this link's buffered bytes to the limit that all of a node's client connections share. */
@@ -325,10 +332,10 @@ export class WebSocketLink implements Link, Writer {
   }
 
   /** The OS has accepted a frame, so there may be room for more replies. */
-  readonly #onSent = (): void => {
+  #onSent(): void {
     this.#noteUnread();
     if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#inbox?.resume();
-  };
+  }
 
   #receive(data: Uint8Array, isBinary: boolean): void {
     if (this.#state !== "open") return;

@@ -4,8 +4,11 @@
 
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 
-/** The shared read buffer, of Node's usual read size. It holds no data between reads. */
-const buffer = Buffer.allocUnsafeSlow(64 * 1024);
+/**
+ * The shared read buffer, which holds no data between reads. It is larger than most frames, because `ws`
+ * copies a frame that arrives in several reads once more.
+ */
+const buffer = Buffer.allocUnsafeSlow(1024 * 1024);
 
 /** Like `net.connect`, but nothing is buffered: the caller must listen for `data` from the start. */
 export function connectPlain(options: TcpNetConnectOpts): Socket {

@@ -5,6 +5,7 @@ import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, releaseFrame } from "../../../src/wire/codec.ts";
+import type { Borrowed } from "../../../src/wire/column-packing.ts";
 import { columnsOf } from "../../../src/wire/columnar-messages.ts";
 import { allowedFrom, codeOf, costOf, packMessage, type Source } from "../../../src/wire/schema.ts";
 import { MESSAGE_ARBITRARIES } from "./arbitraries.ts";
@@ -394,4 +395,24 @@ test("holds keys in columns to their bound also where they are no UTF-8 and each
     ),
   );
   expect(replies.filter(({ ok }) => !ok)).toEqual([]);
+});
+
+test("encodeFrame leaves out the large values that it may borrow, and changes no other byte", () => {
+  const got = (size: number): Message => {
+    const value = new Uint8Array(size).fill(size % 251);
+    return { kind: "got", id: size, found: true, format: 0, value, version: 1, expiresAt: 0 };
+  };
+  const written: Message = { kind: "written", id: 1, outcome: true };
+  const messages = [got(10), got(9_000), got(70_000), got(20), written, got(8_191), got(8_192)];
+  const borrowed: Borrowed[] = [];
+
+  const frame = encodeFrame(messages, borrowed);
+
+  const parts = borrowed.flatMap(({ at, bytes }, index) => [
+    frame.subarray(borrowed[index - 1]?.at, at),
+    bytes,
+  ]);
+  const whole = Buffer.concat([...parts, frame.subarray(borrowed.at(-1)!.at)]);
+  expect(borrowed.map(({ bytes }) => bytes.length)).toEqual([9_000, 70_000, 8_192]);
+  expect(whole.equals(encodeFrame(messages))).toBe(true);
 });

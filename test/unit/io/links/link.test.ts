@@ -619,6 +619,61 @@ describe("a link", () => {
     expect(far.largeWritten).toEqual([large]);
   });
 
+  test("reports a large message as written only when its buffer may be overwritten", async () => {
+    const acceptor = await startAcceptor();
+    const near = await dial(acceptor.address);
+    const far = acceptor.ends[0]!;
+    const sent = [1, 2].map((id) => ({ ...got(id), value: new Uint8Array(7_000_000).fill(id) }));
+
+    for (const message of sent) far.link!.send(message);
+    const overwrite = setInterval(() => {
+      for (const message of far.largeWritten) if (message.kind === "got") message.value.fill(0);
+    }, 0);
+    onTestFinished(() => clearInterval(overwrite));
+    await vi.waitFor(() => expect([near.messages.length, far.largeWritten.length]).toEqual([2, 2]), 20_000);
+
+    expect(near.messages.map((message) => message.kind === "got" && message.value.indexOf(0))).toEqual([
+      -1, -1,
+    ]);
+  });
+
+  test("delivers values around each size at which the framing changes, in both directions", async () => {
+    const acceptor = await startAcceptor();
+    const near = await dial(acceptor.address, { path: "peer", identity: OTHER_NODE });
+    const far = acceptor.ends[0]!;
+    const sizes = [4_000, 8_192, 65_536].flatMap((edge) =>
+      Array.from({ length: 64 }, (_, at) => edge + 1 - at),
+    );
+    const entry = {
+      key: "k",
+      version: 1,
+      origin: 1,
+      expiresAt: 0,
+      format: 0,
+      opClient: 1,
+      opSeq: 1,
+    } as const;
+    const sent = sizes.map((size, id): Message => {
+      const fields = { id, status: "ok", isInSync: true, isNewcomer: false, clearedVersion: 0 } as const;
+      const value = new Uint8Array(size).fill(id);
+      return { kind: "readReply", ...fields, known: undefined, entry: { ...entry, opAttempt: 1, value } };
+    });
+
+    for (const { link } of [near, far]) {
+      for (const message of sent) {
+        link!.send(message);
+        link!.flush!();
+      }
+      for (const message of sent) link!.send(message);
+    }
+
+    const expected = encodeFrame([...sent, ...sent]);
+    for (const end of [near, far]) {
+      await vi.waitFor(() => expect(end.messages).toHaveLength(2 * sent.length), 20_000);
+      expect(Buffer.compare(encodeFrame(end.messages), expected)).toBe(0);
+    }
+  });
+
   test("drops and reports a message above the frame limit, and stays open", async () => {
     const limits = resolveLinkLimits();
     const small = { ...limits, frameBytesMax: { ...limits.frameBytesMax, client: 10_000 } };

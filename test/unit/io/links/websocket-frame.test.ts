@@ -6,7 +6,7 @@ import type { IncomingMessage } from "node:http";
 import type { AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { SHORT_FRAME_BYTES_MAX, shortFrame } from "../../../../src/io/links/small-websocket-frame.ts";
+import { SHORT_FRAME_BYTES_MAX, shortFrame } from "../../../../src/io/links/websocket-frame.ts";
 import { connectPlain } from "../../../../src/io/network/tcp-connect.ts";
 
 test.each([
