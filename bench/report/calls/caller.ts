@@ -7,6 +7,9 @@ import { serveParent, startChild } from "../child.ts";
 import type { Application, Load } from "../comparison.ts";
 import { type ClientName, openClient, type Workload } from "./clients.ts";
 
+/** The large values of one row, which all fit into a node's default memory with those of the others. */
+const TEXTS_BYTES_MAX = 10_000_000;
+
 interface Task extends Workload, Pick<Servers, "addresses" | "pids"> {
   readonly client: ClientName;
 }
@@ -17,19 +20,22 @@ export function startCaller(task: Task): Promise<Application> {
 }
 
 async function serve(task: Task): Promise<void> {
-  const { client, addresses, pids, operation, hasDocuments } = task;
+  const { client, addresses, pids, operation, hasDocuments, textBytes } = task;
   const calls = await openClient(client, addresses, task);
-  const length = operation === "increment" ? 5_000 : 200;
+  const isCounter = operation === "increment" || operation === "rateLimit";
+  const length = isCounter ? 5_000 : Math.min(200, Math.floor(TEXTS_BYTES_MAX / (textBytes ?? 1)));
   // Asynchronous writes take turns with default ones, which would have to repair shared keys.
   const suffix = client === "ringhold+async" ? "-async" : "";
   const keys = Array.from(
     { length },
-    (_, index) => `${operation}${suffix}:${hasDocuments ? "document" : "small"}:${index}`,
+    (_, index) => `${operation}${suffix}:${textBytes ?? (hasDocuments ? "document" : "small")}:${index}`,
   );
   if (operation === "get") for (const key of keys) await calls.set(key);
+  const needsNewKeys = operation === "getOrSet" || operation === "lock";
   let made = 0;
   const make = async (): Promise<void> => {
-    const answer = await calls[operation](keys[made++ % length]!); // the index is below the length
+    const key = needsNewKeys ? `${operation}:${process.pid}:${made++}` : keys[made++ % length]!;
+    const answer = await calls[operation](key);
     if (operation === "get" && !answer) throw new Error("A stored key is missing");
   };
   serveParent((load: Load) => callBackToBack({ ...load, pids, make }));

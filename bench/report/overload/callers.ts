@@ -2,10 +2,11 @@
 // either a number of concurrent callers (closed loop) or a call rate (open loop). It reports the outcomes.
 //
 // In an open loop, calls start on schedule even if earlier ones are unanswered. A call is timed from its
-// scheduled start.
+// scheduled start. A process that falls behind must not catch up at once: it would read no replies meanwhile
+// and fall further behind in each turn, and the table would measure that instead of the cache.
 
 import { createRequire } from "node:module";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Histogram } from "../../../src/base/structures/histogram.ts";
 import { CacheError, connect } from "../../../src/index.ts";
@@ -43,7 +44,10 @@ interface Cache {
 
 const KEYS = 20_000;
 const VALUE = "abcdefghij".repeat(10);
-const BURST = 64;
+/** One turn of the event loop starts the calls of at most this much of the schedule. */
+const TURN_MS_MAX = 20;
+/** A call that is overdue for longer is never made, as a request that finds a server's backlog full. */
+const OVERDUE_MS_MAX = 100;
 
 export type Callers = Child<Phase, PhaseReport>;
 
@@ -97,17 +101,14 @@ class Run {
 
   async #openLoop(rate: number): Promise<void> {
     const gapMs = 1000 / rate;
-    let started = 0;
+    let dueMs = this.#startMs;
     while (!this.#isOver) {
       const nowMs = performance.now();
-      for (let dueMs = this.#startMs + started * gapMs; dueMs <= nowMs; dueMs += gapMs) {
-        started++;
+      dueMs = Math.max(dueMs, nowMs - OVERDUE_MS_MAX);
+      for (const untilMs = Math.min(nowMs, dueMs + TURN_MS_MAX); dueMs <= untilMs; dueMs += gapMs)
         void this.#call(dueMs);
-        // Yield regularly, so that rejections are recorded before the rest of the burst has been sent.
-        if (started % BURST === 0) await undefined;
-      }
       // Sleep rather than spin, to leave CPU time to the nodes. Millisecond precision is enough here.
-      await sleep(1);
+      await (dueMs < performance.now() - 1 ? nextTurn() : sleep(1));
     }
     while (this.#open > 0) await sleep(1);
   }

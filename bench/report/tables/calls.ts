@@ -1,7 +1,9 @@
-// The throughput and processor time of single calls in warm code, on three nodes and on one Valkey server.
+// The throughput and processor time of single calls in warm code, on three nodes and on a Valkey that
+// makes the same promise: it has two replicas, and a write returns once one of them has it.
 
 import { countOf } from "../../../src/base/text/text-table.ts";
 import type { Servers } from "../../../src/benchmarks/peers/start-servers.ts";
+import { startReplicatedRedis } from "../../production/replicated-redis.ts";
 import { startCaller } from "../calls/caller.ts";
 import type { ClientName, Workload } from "../calls/clients.ts";
 import { type Comparison, compare } from "../comparison.ts";
@@ -37,6 +39,13 @@ const ROWS: readonly Row[] = [
   { operation: "increment", callers: 1 },
   { operation: "get", callers: 8, detail: ", documents", hasDocuments: true },
   { operation: "set", callers: 8, detail: ", documents", hasDocuments: true },
+  { operation: "get", callers: 16, detail: ", 50 kB", textBytes: 50_000, isAtPort: true },
+  { operation: "set", callers: 16, detail: ", 50 kB", textBytes: 50_000, isAtPort: true },
+  { operation: "get", callers: 16, detail: ", 500 kB", textBytes: 500_000 },
+  { operation: "set", callers: 16, detail: ", 500 kB", textBytes: 500_000 },
+  { operation: "rateLimit", callers: 64, detail: " or a Lua script", isAtPort: true },
+  { operation: "getOrSet", callers: 64, detail: ", a miss" },
+  { operation: "lock", callers: 64, detail: " and release" },
   {
     operation: "get",
     callers: 64,
@@ -54,7 +63,7 @@ interface Setup extends Method {
 
 export async function measure(method: Method): Promise<Table> {
   const comparisons: Comparison[] = [];
-  const valkey = await startServers("Valkey");
+  const valkey = await startReplicatedRedis(2);
   for (const side of OWN_SIDES) {
     const nodes = await startServers(side);
     try {
@@ -68,7 +77,8 @@ export async function measure(method: Method): Promise<Table> {
   const summary = ROWS.flatMap((row) =>
     row.summary === undefined ? [] : [costSummary(row.summary, titleOf(row), comparisons)],
   );
-  return { ...costTable("calls", comparisons), summary };
+  const table = costTable("calls", comparisons);
+  return { ...table, note: `Valkey has two replicas, and each write waits for one. ${table.note}`, summary };
 }
 
 async function compareRow(row: Row, { side, nodes, valkey, rounds, scale }: Setup): Promise<Comparison[]> {
@@ -80,7 +90,7 @@ async function compareRow(row: Row, { side, nodes, valkey, rounds, scale }: Setu
     const title = titleOf({ ...row, detail: ", `async`" });
     own.set(title, await startCaller({ ...row, ...nodes, client: "ringhold+async" }));
   }
-  const peer = await startCaller({ ...row, ...valkey, client: peerClient });
+  const peer = await startCaller({ ...row, ...valkey, client: peerClient, awaitsReplica: true });
   if (isLone) for (const caller of [peer, main]) await caller.ask({ callers: 64, ms: HEAD_START_MS * scale });
   const areNodesCold = !isLone && client !== "ringhold+near";
   const comparisons = await compare(
