@@ -524,9 +524,9 @@ export class Connection implements SessionOutput, CallListener, Checked {
   flush(): void {
     if (this.#isClosed) return;
     const addedBytes = this.#hasPush ? 0 : this.#writer.length;
-    if (this.#isReset) this.#writer.take();
+    if (this.#isReset) this.#writer.takeParts();
     else if (this.#hasPush) this.#ports.backlog.write(this.#socket, this.#writer.take());
-    else if (this.#writer.length > 0) this.#socket.write(this.#writer.take());
+    else if (this.#writer.length > 0) writeParts(this.#socket, this.#writer.takeParts());
     this.#hasPush = false;
     this.#budget.noteSocket({ addedBytes, bufferedBytes: this.#isReset ? 0 : this.#socket.writableLength });
     if (!this.#isEnding || this.#running.length > 0) return;
@@ -555,6 +555,12 @@ export class Connection implements SessionOutput, CallListener, Checked {
     if (this.session.tracking !== undefined) tracker.turnOff(this.session);
     this.#ports.onClose(this);
   }
+}
+
+function writeParts(socket: Socket, parts: readonly Buffer[]): void {
+  if (parts.length > 1) socket.cork();
+  for (const part of parts) socket.write(part);
+  if (parts.length > 1) socket.uncork();
 }
 
 /** Whether the command, or one of its transaction, matches. */

@@ -169,24 +169,37 @@ const FIRST_BYTES = 16 * 1024;
 const LOOP_BYTES_MAX = 48;
 const EMPTY = Buffer.alloc(0);
 
-/** Serializes replies into a growing buffer. The caller must bound the buffer by checking `length`. */
+/** Serializes replies into a list of buffers. The caller must bound it by checking `length`. */
 export class ReplyWriter {
   #buffer: Buffer = EMPTY;
   #length = 0;
+  /** The full buffers before `#buffer`. A growing one would copy each large value several times. */
+  #full: Buffer[] = [];
+  #fullBytes = 0;
 
   /** Number of bytes written since the last {@link ReplyWriter.take}. */
   get length(): number {
-    return this.#length;
+    return this.#fullBytes + this.#length;
   }
 
   /** Returns the bytes written since the last call. The caller takes ownership. */
   take(): Buffer {
+    const parts = this.takeParts();
+    return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
+  }
+
+  /** Like {@link ReplyWriter.take}, without joining the buffers. */
+  takeParts(): Buffer[] {
     const taken = this.#buffer.subarray(0, this.#length);
+    const parts = this.#full;
+    parts.push(taken);
+    this.#full = [];
+    this.#fullBytes = 0;
     // Reuse the rest of the buffer for the next replies, if more than 1 KiB is left.
     const isReusable = this.#buffer.length - this.#length > 1024 && taken.buffer.byteLength <= KEPT_BYTES_MAX;
     this.#buffer = isReusable ? this.#buffer.subarray(this.#length) : EMPTY;
     this.#length = 0;
-    return taken;
+    return parts;
   }
 
   write(reply: Reply, protocol: Protocol): void {
@@ -275,18 +288,19 @@ export class ReplyWriter {
   }
 
   #reserve(more: number): void {
-    const needed = this.#length + more;
-    if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafeSlow(Math.max(FIRST_BYTES, needed, 2 * this.#length));
-    this.#buffer.copy(grown, 0, 0, this.#length);
-    this.#buffer = grown;
+    if (this.#length + more <= this.#buffer.length) return;
+    if (this.#length > 0) this.#full.push(this.#buffer.subarray(0, this.#length));
+    this.#fullBytes += this.#length;
+    this.#length = 0;
+    const size = Math.max(FIRST_BYTES, more, Math.min(this.#fullBytes, KEPT_BYTES_MAX));
+    this.#buffer = Buffer.allocUnsafeSlow(size);
   }
 }
 
 /** A larger buffer is not reused, because its rest would keep all of it alive while the client is idle. */
 const KEPT_BYTES_MAX = 64 * 1024;
 
-/** Room for a list of this many items is allocated at once. Doubling would take up to four times its size. */
+/** Room for a list of this many items is allocated at once, so that its parts need not be joined. */
 const SIZED_ITEMS_MIN = 1_024;
 
 const OK_BYTES = Buffer.from("+OK\r\n");

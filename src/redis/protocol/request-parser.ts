@@ -55,6 +55,9 @@ const DOLLAR = 36;
 const LENGTH_DIGITS_MAX = 10;
 /** A request with up to this many times the allowed arguments is skipped like one with too many bytes. */
 const SKIPPED_ARGUMENTS_FACTOR = 4;
+const ROOM_BYTES_MIN = 4 * 1024;
+/** A buffer has room for the argument that is arriving, but for no more than this many times its input. */
+const GROWTH_MAX = 8;
 const EMPTY = Buffer.alloc(0);
 
 /** Parses requests from a byte stream that arrives in arbitrary chunks. */
@@ -247,7 +250,10 @@ export class RequestParser {
     const kept = this.#end - this.#start;
     if (!this.#isOwn || this.#end + chunk.length > this.#buffer.length) {
       // Earlier requests still reference the old buffer, so move the remaining bytes to a new buffer.
-      const grown = Buffer.allocUnsafeSlow(Math.max(4096, 2 * (kept + chunk.length)));
+      const bytes = kept + chunk.length;
+      const announced = this.#isSkipping ? 0 : this.#position - this.#start + this.#length + ROOM_BYTES_MIN;
+      const size = Math.max(ROOM_BYTES_MIN, 2 * bytes, Math.min(announced, GROWTH_MAX * bytes));
+      const grown = Buffer.allocUnsafeSlow(size);
       this.#buffer.copy(grown, 0, this.#start, this.#end);
       this.#buffer = grown;
       this.#isOwn = true;

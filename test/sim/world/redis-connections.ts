@@ -188,6 +188,8 @@ export class SimulatedConnections {
     };
     const ends = {
       writableLength: 0,
+      cork: () => {},
+      uncork: () => {},
       pause: () => {},
       resume: () => {},
       unref: () => {},

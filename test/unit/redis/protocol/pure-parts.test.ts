@@ -130,6 +130,19 @@ describe("ReplyWriter", () => {
     expect(bytesOf(reply, 3)).toBe(resp3);
   });
 
+  test("takeParts returns large replies in order, in little more memory than they take", () => {
+    const writer = new ReplyWriter();
+    const values = ["a", "b", "c"].map((letter) => letter.repeat(500_000));
+    for (const value of values) writer.write(Buffer.from(value), 2);
+    const { length } = writer;
+
+    const parts = writer.takeParts();
+
+    expect(Buffer.concat(parts).toString()).toBe(values.map((value) => `$500000\r\n${value}\r\n`).join(""));
+    expect([length, writer.length]).toEqual([1_500_033, 0]);
+    expect(parts.reduce((sum, { buffer }) => sum + buffer.byteLength, 0)).toBeLessThan(1_501_000);
+  });
+
   test("hands out what later replies do not change", () => {
     const writer = new ReplyWriter();
     writer.write("first", 2);
