@@ -25,7 +25,8 @@ import { monotonicMs } from "../time/clock.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "../time/real-timers.ts";
 import type { Link, LinkHandlers, LocalIdentity } from "./link.ts";
 import { AcceptorHandshake, type HandshakeStep } from "./link-handshake.ts";
-import { CLOSE_CODES, WebSocketLink, webSocketLimits } from "./websocket-link.ts";
+import { RequestInbox } from "./request-inbox.ts";
+import { CLOSE_CODES, type Serving, WebSocketLink, webSocketLimits } from "./websocket-link.ts";
 
 export interface Refusal {
   readonly path: string;
@@ -78,17 +79,17 @@ export class LinkAcceptor {
   readonly #httpServers = new Map<Server | SecureServer, UpgradeListener>();
   readonly #handshakes = new Set<WebSocket>();
   readonly #links = new Set<WebSocketLink>();
-  readonly #unread: OutputBufferLimit;
+  readonly #serving: Serving;
   readonly #unfinished: PartialFrameLimit;
   #pollTimer: NodeJS.Timeout | undefined;
-  readonly #roundRobin: RoundRobinScheduler;
   #isClosed = false;
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
-    this.#roundRobin = options.turns ?? new RoundRobinScheduler();
     this.#limits = options.limits ?? resolveLinkLimits();
-    this.#unread = new OutputBufferLimit(this.#limits.unreadBytesMax, this.#roundRobin);
+    const turns = options.turns ?? new RoundRobinScheduler();
+    const unread = new OutputBufferLimit(this.#limits.unreadBytesMax, turns);
+    this.#serving = { unread, openInbox: (ports) => new RequestInbox({ turns, unread }, ports) };
     this.#unfinished = new PartialFrameLimit(this.#limits.unfinishedBytesMax);
     for (const path of PATHS.values()) {
       const options = {
@@ -222,11 +223,11 @@ export class LinkAcceptor {
       if (step.kind === "send") return;
       end();
       const { remote } = step;
-      const sharing = path === "client" ? { turns: this.#roundRobin, unread: this.#unread } : undefined;
+      const serving = path === "client" ? this.#serving : undefined;
       const limits = this.#limits;
       const register = this.#links;
-      const barrier = sharing && this.#options.barrier;
-      const parts = { webSocket, socket, path, remote, limits, sharing, barrier, isDialler: false, register };
+      const barrier = serving && this.#options.barrier;
+      const parts = { webSocket, socket, path, remote, limits, serving, barrier, isDialler: false, register };
       new WebSocketLink(parts).start(this.#options.onLink);
     };
     const timer = setTimeout(() => {

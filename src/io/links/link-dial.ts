@@ -191,7 +191,6 @@ class Dial {
       path: this.#options.path,
       remote,
       limits: this.#limits,
-      sharing: undefined,
       isDialler: true,
       register: undefined,
     });

@@ -27,12 +27,13 @@ import type { Borrowed } from "../../wire/column-packing.ts";
 import type { FrameCost } from "../../wire/field-codecs.ts";
 import { FRAME_ITEMS_MAX, type LinkLimits } from "../../wire/limits.ts";
 import { costOf } from "../../wire/schema.ts";
+import type { OutputBufferLimit } from "../flow-control/output-buffer-limit.ts";
 import type { Writer } from "../flow-control/partial-frame-limit.ts";
 import type { ReadBarrier } from "../flow-control/read-barrier.ts";
 import { watchTransfers } from "../flow-control/transfer-progress.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../time/real-timers.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
-import { RequestInbox, type Sharing } from "./request-inbox.ts";
+import type { RequestInbox, RequestInboxPorts } from "./request-inbox.ts";
 import { frameHeader, SHORT_FRAME_BYTES_MAX, shortFrame } from "./websocket-frame.ts";
 
 /** Close codes of RFC 6455, section 7.4.1. */
@@ -87,14 +88,21 @@ export function webSocketLimits(maxPayload: number) {
   };
 }
 
+/** What only a node's links to clients need. It is passed in, so that a client's bundle omits its code. */
+export interface Serving {
+  /** The limit on the buffered output of all these links. */
+  readonly unread: OutputBufferLimit;
+  openInbox(ports: RequestInboxPorts): RequestInbox;
+}
+
 export interface LinkParts {
   readonly webSocket: WebSocket;
   readonly socket: Socket;
   readonly path: Path;
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
-  /** The scheduler and send buffer limit shared by a node's links to clients; `undefined` on other links. */
-  readonly sharing: Sharing | undefined;
+  /** Set on a node's links to clients. */
+  readonly serving?: Serving | undefined;
   /** Set on a node's links to clients. */
   readonly barrier?: ReadBarrier | undefined;
   /** Whether this side has opened the connection. */
@@ -138,18 +146,16 @@ export class WebSocketLink implements Link, Writer {
     this.remote = parts.remote;
     this.remoteAddress = `${parts.socket.remoteAddress ?? "unknown"}:${parts.socket.remotePort ?? 0}`;
     this.#bytesReadBefore = parts.socket.bytesRead;
-    this.#inbox =
-      parts.sharing &&
-      new RequestInbox(parts.sharing, {
-        decode: (frame) => this.#decode(frame),
-        handle: (requests, waitedMs) => this.#handle(requests, waitedMs),
-        replyBytesOf: (request) => this.#handlers?.replyBytesOf?.(request) ?? 0,
-        hasRoom: () => this.#hasRoom(),
-        rest: (isPaused) => {
-          this.#setPaused(isPaused);
-          this.flush();
-        },
-      });
+    this.#inbox = parts.serving?.openInbox({
+      decode: (frame) => this.#decode(frame),
+      handle: (requests, waitedMs) => this.#handle(requests, waitedMs),
+      replyBytesOf: (request) => this.#handlers?.replyBytesOf?.(request) ?? 0,
+      hasRoom: () => this.#hasRoom(),
+      rest: (isPaused) => {
+        this.#setPaused(isPaused);
+        this.flush();
+      },
+    });
   }
 
   /** Starts receiving. Calls `onLink` first, so that no message arrives before the handlers are set. */
@@ -325,10 +331,10 @@ export class WebSocketLink implements Link, Writer {
 
   /** Reports this link's buffered bytes to the limit that all of a node's client connections share. */
   #noteUnread(): void {
-    const { sharing, webSocket } = this.#parts;
-    if (sharing === undefined) return;
+    const { serving, webSocket } = this.#parts;
+    if (serving === undefined) return;
     const bytes = this.#state === "open" ? webSocket.bufferedAmount : 0;
-    sharing.unread.setBuffered(this, bytes > UNREAD_BYTES_MIN ? bytes : 0);
+    serving.unread.setBuffered(this, bytes > UNREAD_BYTES_MIN ? bytes : 0);
   }
 
   /** The OS has accepted a frame, so there may be room for more replies. */
@@ -375,7 +381,7 @@ export class WebSocketLink implements Link, Writer {
     const bytes = this.bufferedBytes;
     return (
       bytes <= UNREAD_BYTES_MIN ||
-      (bytes <= OUTPUT_HIGH_BYTES && this.#parts.sharing?.unread.isFull() !== true)
+      (bytes <= OUTPUT_HIGH_BYTES && this.#parts.serving?.unread.isFull() !== true)
     );
   }
 
