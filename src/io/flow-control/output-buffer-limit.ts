@@ -38,6 +38,8 @@ export class OutputBufferLimit {
   #reservedBytes = 0;
   /** When `#reservedBytes` last changed. */
   #reservedMs = 0;
+  /** The part of `#reservedBytes` that running commands hold. */
+  #commandBytes = 0;
 
   /** @param turns Where the connections wait for room. */
   constructor(bytesMax: number, turns: Turns) {
@@ -64,6 +66,18 @@ export class OutputBufferLimit {
     this.#reservedBytes += bytes;
     this.#reservedMs = this.#turns.nowMs();
     if (bytes < 0) this.#maybeWake();
+  }
+
+  /** Like {@link reserve}, for a command that has waited while {@link blocksCommands}. */
+  reserveForCommand(bytes: number): void {
+    this.#commandBytes += bytes;
+    this.reserve(bytes);
+    if (this.#commandBytes === 0) this.#turns.wake();
+  }
+
+  /** Like {@link isFull}, but one command may always run: the reserved replies may be waiting behind it. */
+  blocksCommands(): boolean {
+    return this.isFull() && (this.#commandBytes > 0 || this.#bytes > this.#bytesMax);
   }
 
   /** Disconnects stalled readers while the buffer limit is exceeded. Returns whether it is still exceeded. */

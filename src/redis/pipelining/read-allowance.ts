@@ -37,22 +37,21 @@ export class ReadAllowance implements ReadGate, Step {
   }
 
   admit(key: string, want: Wanted, start: () => void): void {
-    const { unread, turns } = this.#ports;
     const bytes = want === "exists" || this.#isOver ? 0 : this.#ports.replyBytesOf(key, selectionIn(want));
     this.#readBytes += bytes;
     if (bytes === 0) start();
     else if (this.#waiting !== undefined) this.#waiting.push(start);
-    else if (this.#reservedBytes > 0 || (bytes <= LARGE_REPLY_BYTES && !unread.isFull())) {
+    else if (this.#reservedBytes > 0 || (bytes <= LARGE_REPLY_BYTES && !this.isBlocked())) {
       this.#reserve();
       start();
     } else {
       this.#waiting = [start];
-      turns.next(this);
+      this.#ports.turns.next(this);
     }
   }
 
   isBlocked(): boolean {
-    return this.#ports.unread.isFull();
+    return this.#ports.unread.blocksCommands();
   }
 
   run(): void {
@@ -64,13 +63,13 @@ export class ReadAllowance implements ReadGate, Step {
 
   end(): void {
     this.#isOver = true;
-    if (this.#reservedBytes > 0) this.#ports.unread.reserve(-this.#reservedBytes);
+    if (this.#reservedBytes > 0) this.#ports.unread.reserveForCommand(-this.#reservedBytes);
     this.#reservedBytes = 0;
   }
 
   #reserve(): void {
     const bytes = Math.max(this.#readBytes, this.#reservedBytes || this.#queuedReplyBytes());
-    this.#ports.unread.reserve(bytes - this.#reservedBytes);
+    this.#ports.unread.reserveForCommand(bytes - this.#reservedBytes);
     this.#reservedBytes = bytes;
   }
 

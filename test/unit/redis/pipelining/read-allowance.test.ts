@@ -9,9 +9,10 @@ import type { Queued } from "../../../../src/redis/session/session.ts";
 const turn = () => new Promise(setImmediate);
 
 /** A server with room for two reads of "large", and for a third that exceeds the limit. */
-function startServer() {
+function startServer(waitingReplyBytes = 0) {
   const turns = new RoundRobinScheduler({ nowMs: () => 0 });
   const unread = new OutputBufferLimit(6_000_000, turns);
+  unread.reserve(waitingReplyBytes);
   const replyBytesOf = (key: string): number => (key === "large" ? 1_000_000 : 0);
   return (queue?: readonly Queued[]) => {
     const allowance = new ReadAllowance({ turns, unread, replyBytesOf }, queue);
@@ -35,6 +36,20 @@ describe("ReadAllowance", () => {
     await turn();
 
     expect(last.started).toEqual(["small", "large"]);
+  });
+
+  test("starts one command at a time while the replies behind them fill the limit", async () => {
+    const newCommand = startServer(8_000_000);
+    const [first, second] = [newCommand(), newCommand()];
+
+    first.read("large");
+    second.read("large");
+    await turn();
+    expect([first.started, second.started]).toEqual([["large"], []]);
+    first.end();
+    await turn();
+
+    expect(second.started).toEqual(["large"]);
   });
 
   test("starts the further reads of a command that has room, and counts them", async () => {
