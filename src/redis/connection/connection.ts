@@ -51,6 +51,7 @@ import { endSocket } from "./graceful-close.ts";
 import { INPUT_BYTES_HIGH, type InputBudget } from "./input-budget.ts";
 import type { PushBacklog } from "./push-backlog.ts";
 import { type IntakePorts, RequestIntake, type Step } from "./request-intake.ts";
+import { writeParts } from "./write-parts.ts";
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */
 const RUNNING_MAX = 512;
@@ -497,7 +498,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     if (replies === "skip next") this.session.replies = "skip";
     else if (replies === "skip") this.session.replies = "on";
     const before = this.#writer.length;
-    if (replies === "on") this.#writer.write(call.reply!, this.session.protocol);
+    if (replies === "on" && !this.#isReset) this.#writer.write(call.reply!, this.session.protocol);
     this.#window.answered(Math.max(call.valueBytes, this.#writer.length - before));
   }
 
@@ -555,12 +556,6 @@ export class Connection implements SessionOutput, CallListener, Checked {
     if (this.session.tracking !== undefined) tracker.turnOff(this.session);
     this.#ports.onClose(this);
   }
-}
-
-function writeParts(socket: Socket, parts: readonly Buffer[]): void {
-  if (parts.length > 1) socket.cork();
-  for (const part of parts) socket.write(part);
-  if (parts.length > 1) socket.uncork();
 }
 
 /** Whether the command, or one of its transaction, matches. */

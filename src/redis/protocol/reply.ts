@@ -298,7 +298,7 @@ export class ReplyWriter {
 }
 
 /** A larger buffer is not reused, because its rest would keep all of it alive while the client is idle. */
-const KEPT_BYTES_MAX = 64 * 1024;
+export const KEPT_BYTES_MAX = 64 * 1024;
 
 /** Room for a list of this many items is allocated at once, so that its parts need not be joined. */
 const SIZED_ITEMS_MIN = 1_024;
