@@ -41,8 +41,8 @@ export function smallQuotaFlags(runtime: Runtime): string[] {
  * heap, so that values of some kilobytes cause several full collections a second.
  */
 export function servingFlags(runtime: Runtime, mayGrowHeap: boolean): string[] {
-  if (!isNode20(runtime)) return withoutGiven(bufferFlags(runtime), runtime);
-  return withoutGiven([OPTIMIZE_EARLY, ...OPTIMIZE_CHEAPLY, ...(mayGrowHeap ? [COLLECT_LATE] : [])], runtime);
+  const others = isNode20(runtime) ? [OPTIMIZE_EARLY, ...OPTIMIZE_CHEAPLY] : bufferFlags(runtime);
+  return withoutGiven([...others, ...(mayGrowHeap ? [COLLECT_LATE] : [])], runtime);
 }
 
 /**

@@ -25,12 +25,15 @@ test("givenV8Flags returns V8's flags, and none of Node's own", () => {
   expect(givenV8Flags({ execArgv, execPath: process.execPath })).toEqual(flags);
 });
 
-test("servingFlags lets the heap grow only with spare memory", () => {
-  const runtime = { version: "v20.19.0", execArgv: [] };
+test.each(["v20.19.0", "v24.0.0"])(
+  "servingFlags on %s lets the heap grow only with spare memory",
+  (version) => {
+    const runtime = { version, execArgv: [] };
 
-  expect(servingFlags(runtime, true)).toContain("--heap-growing-percent=200");
-  expect(servingFlags(runtime, false).join()).not.toContain("heap");
-});
+    expect(servingFlags(runtime, true)).toContain("--heap-growing-percent=200");
+    expect(servingFlags(runtime, false).join()).not.toContain("heap");
+  },
+);
 
 test("servingFlags omits only the flags that the user gave, in any spelling", () => {
   const execArgv = [
@@ -47,7 +50,7 @@ test.each([
   ["v24.0.0", ["--scavenger-max-new-space-capacity-mb=4"]],
   ["v26.0.0", []],
 ])("servingFlags on Node.js %s returns %j", (version, flags) => {
-  expect(servingFlags({ version, execArgv: [] }, true)).toEqual(flags);
+  expect(servingFlags({ version, execArgv: [] }, false)).toEqual(flags);
 });
 
 test("the running Node.js accepts all flags that are chosen for it", () => {
