@@ -108,6 +108,25 @@ test("increment fails over in time when a node is 900 ms late after an episode o
   expect(periods.flatMap(({ errors }) => errors)).toEqual([]);
 });
 
+test.each(["increment", "get"] as const)(
+  "%s fails over in time from a node that is cut off from its peers 5 s after all nodes were slow",
+  (call) => {
+    const { world, client } = startCluster();
+    const load = new PacedLoad(world, client, { callsPerSecond: 30, mix: [call] });
+    const heals = ALL.map((id) => world.network.slowDown(id, 100));
+    load.run(2_000);
+    for (const heal of heals) heal();
+    load.run(5_000);
+
+    world.cut(["n1"], ["n2", "n3"]);
+    const period = load.run(2_000);
+    world.run(1_000);
+
+    expect(period.errors).toEqual([]);
+    expect(period.slowestMs).toBeLessThan(600);
+  },
+);
+
 test.each([
   ["the client and the nodes", ALL.map((id) => ["c1", id])],
   ["the nodes", ALL.map((id, index) => [id, ALL.at(index - 1)!])],

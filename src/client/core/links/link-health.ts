@@ -129,7 +129,9 @@ export class LinkHealth {
    * long, so that they need not refuse writes as late.
    */
   attemptMs(bytes: number, { usualLatencyMs, commonPeakMs }: ClusterLatency): number {
-    const fairMs = Math.max(4 * usualLatencyMs, SILENCE_MS + 2 * this.#load.base.ms);
+    // Tail latencies fall only with further calls, so a past episode would leave no time to fail over.
+    const recentMs = Math.max(PATIENCE_MS, 2 * this.peakLatency.ms);
+    const fairMs = Math.max(Math.min(4 * usualLatencyMs, recentMs), SILENCE_MS + 2 * this.#load.base.ms);
     const usualMs = Math.max(
       SILENCE_MS,
       Math.min(4 * this.latency.value, fairMs),
