@@ -359,6 +359,29 @@ describe("getOrSetMany with a load that requests each row's parent", () => {
     expect(await other((cache) => cache.getMany(["a", "b", "c"]))).toEqual(paths);
   });
 
+  describe.each(["one client", "two clients"])("when two lists of %s need each other's rows", (clients) => {
+    test.each(READS)("returns both within seconds if %s requests them", async (_, read) => {
+      const { own, other, msOf } = await startScene();
+      const parents: Record<string, string> = { b: "x", y: "a" };
+      const begin = (keys: string[]) => async (cache: Cache) => {
+        const load = async (missing: string[]): Promise<string[]> => {
+          await sleep(100);
+          const wanted = missing.flatMap((key) => parents[key] ?? []);
+          const [path] = await read(cache, wanted, load);
+          return missing.map((key) => `${key in parents ? path : ""}/${key}`);
+        };
+        return [cache.getOrSetMany(keys, load)];
+      };
+      const second = clients === "one client" ? own : other;
+
+      const calls = [...(await own(begin(["a", "b"]))), ...(await second(begin(["x", "y"])))];
+      const ms = await msOf(() => own(() => Promise.all(calls)));
+
+      expect((await Promise.all(calls)).flat()).toEqual(["/a", "/x/b", "/x", "/a/y"]);
+      expect(ms).toBeLessThan(4_000);
+    });
+  });
+
   test.each(READS)("rejects when %s finds that a row is its own ancestor", async (_, read) => {
     const { own } = await startScene();
 

@@ -23,6 +23,11 @@ export class RecursionGuard {
     return this.#isWithin((keys) => keys.has(key));
   }
 
+  /** Whether the calling code runs inside a `load` function for several keys. */
+  get isInList(): boolean {
+    return this.#isWithin((keys) => keys.size > 1);
+  }
+
   #isWithin(matches: (keys: ReadonlySet<string>) => boolean): boolean {
     for (let frame = this.#storage.getStore(); frame !== undefined; frame = frame.outer)
       if (frame.isRunning && matches(frame.keys)) return true;
