@@ -19,7 +19,8 @@
 // no write. A flood of such values displaces no pinned entry, and leaves room for ordinary values.
 //
 // A load is stored only over its placeholder, which nobody reads. So a recent one goes round the small queue
-// again: otherwise the first rows of a list would evict the placeholders of the others.
+// again: otherwise the first rows of a list would evict the placeholders of the others. Loads that find
+// nothing leave theirs behind, so in the long run at most half of the bytes that leave that queue go round.
 //
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
@@ -95,6 +96,8 @@ export class SegmentReclaimer {
   #isEvicting = false;
   /** How many segments in a row were evicted from the small queue. */
   #smallTurns = 0;
+  /** The bytes of spared placeholders, less those of the records that have left the small queue since. */
+  #sparedBytes = 0;
   /** For this many more segments, compaction takes smaller gaps, however little of the log is dead. */
   #extraCompactions = 0;
   /** The segment from which tombstones are dropped, oldest first, when they take too much memory. */
@@ -266,11 +269,18 @@ export class SegmentReclaimer {
     const entryAt = log.wordOf(entry);
     const uses = usesAt(entryWords, entryAt);
     const maySpare = sparesLoads && queue === SMALL && uses === 0 && mayMove && !isChunk;
-    if (maySpare && this.#handlers.isLoading(ref)) {
+    const size = sizeAt(words, at);
+    if (
+      maySpare &&
+      this.#handlers.isLoading(ref) &&
+      this.#sparedBytes < SMALL_SHARE * this.#ordinaryBytes()
+    ) {
+      this.#sparedBytes += size;
       this.#handlers.onMoving(ref);
       this.#recordTable.move(ref, SMALL, undefined);
       return;
     }
+    if (queue === SMALL) this.#sparedBytes = Math.max(0, this.#sparedBytes - size);
     if (uses <= usesEvicted || !mayMove) {
       this.evict(entry);
       return;

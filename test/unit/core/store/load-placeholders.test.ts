@@ -23,7 +23,10 @@ function startStore(bytesMax: number) {
     });
   const countKept = (keys: readonly string[]): number =>
     keys.filter((key) => store.peek(slotOfKey(key), key) !== undefined).length;
-  return { write, countKept };
+  const read = (keys: readonly string[]): void => {
+    for (const key of keys) store.get(slotOfKey(key), key, T0);
+  };
+  return { write, read, countKept };
 }
 
 test.each([
@@ -49,3 +52,16 @@ test.each([100_000, 1_000_000])(
     expect(countKept(write(1, ROW))).toBe(1);
   },
 );
+
+test("a flood of placeholders evicts neither the values that were read nor those just written", () => {
+  const { write, read, countKept } = startStore(1_000_000);
+  write(2_000, ROW);
+  const popular = write(400, ROW);
+  read(popular);
+  read(popular);
+
+  write(20_000, PLACEHOLDER);
+  const recent = write(50, ROW);
+
+  expect([countKept(popular), countKept(recent)]).toEqual([400, 50]);
+});
