@@ -6,7 +6,7 @@ import type { CacheError } from "../base/errors.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
-import { ReplySizes } from "../core/read/reply-size.ts";
+import { ReplySize } from "../core/read/reply-size.ts";
 import { usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
@@ -99,7 +99,7 @@ export class NodeComponents {
   readonly #busyLoop: BusyLoopMonitor | undefined;
   /** `undefined` with a test double for the core. */
   readonly #store: Store | undefined;
-  readonly #replySizes: ReplySizes;
+  readonly #replySizes: ReplySize;
   readonly #largeSlots: LargeSlotMonitor | undefined;
   readonly #layout: LayoutMonitor;
   readonly #duplicates = new DuplicateNames();
@@ -129,7 +129,7 @@ export class NodeComponents {
       });
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
     this.#store = store;
-    const replySizes = new ReplySizes(store, this.#core.view);
+    const replySizes = new ReplySize(store, this.#core.view);
     this.#replySizes = replySizes;
     this.#largeSlots =
       this.#store && new LargeSlotMonitor({ store: this.#store, view: this.#core.view, logger });

@@ -13,7 +13,7 @@ export const RESERVED_REPLY_BYTES_MIN = 16 * 1024;
 /** Each reply multiplies the recent size by this, so that a megabyte is forgotten after 80 small replies. */
 const DECAY = 0.95;
 
-export class ReplySizes {
+export class ReplySize {
   readonly #store: Store | undefined;
   readonly #view: Pick<ClusterView, "ring" | "self">;
   #recentBytes = 0;

@@ -3,7 +3,7 @@
 // dashboard.
 
 import type { ClientReply, CommandReply } from "../../core/messages/replies.ts";
-import type { ReplySizes } from "../../core/read/reply-size.ts";
+import type { ReplySize } from "../../core/read/reply-size.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { REDIS_CLIENT_HANDLE } from "../../redis/contract/internal-client-id.ts";
@@ -19,7 +19,7 @@ export interface ClientRouterPorts {
   readonly driver: Driver;
   readonly clients: ClientLinks;
   readonly dashboard: DashboardApi;
-  readonly replySizes: ReplySizes;
+  readonly replySizes: ReplySize;
   /** `undefined` when persistence is off. */
   readonly snapshots: Snapshots | undefined;
   /** `undefined` when the Redis server is disabled. */

@@ -5,7 +5,7 @@ import { EventEmitter } from "node:events";
 import type { Server, Socket } from "node:net";
 import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
-import { ReplySizes } from "../../../src/core/read/reply-size.ts";
+import { ReplySize } from "../../../src/core/read/reply-size.ts";
 import type { Input } from "../../../src/core/state-machine.ts";
 import { RoundRobinScheduler } from "../../../src/io/flow-control/round-robin-scheduler.ts";
 import { REDIS_CLIENT_HANDLE } from "../../../src/redis/contract/internal-client-id.ts";
@@ -105,7 +105,7 @@ function wiringOf(node: NodeProcess, hashes: Hashes): RedisWiring {
     core: node.core,
     driver: { feed: (input: Input) => node.feed(input), look: () => node.loop.now },
     store: () => node.store,
-    replySizes: new ReplySizes(node.store, node.core!.view),
+    replySizes: new ReplySize(node.store, node.core!.view),
     status: () => node.status,
     hashes,
     metrics: new RequestMetrics(),

@@ -1,20 +1,20 @@
 import { describe, expect, test } from "vitest";
 import type { ClusterView } from "../../../../src/core/cluster/cluster-view.ts";
-import { ReplySizes } from "../../../../src/core/read/reply-size.ts";
+import { ReplySize } from "../../../../src/core/read/reply-size.ts";
 import type { Store } from "../../../../src/core/store/store.ts";
 
 /** A node whose store holds values of these sizes, under the keys "0", "1" and so on. */
-function sizesAt(stored: readonly number[], { isReplica }: { readonly isReplica: boolean }): ReplySizes {
+function sizesAt(stored: readonly number[], { isReplica }: { readonly isReplica: boolean }): ReplySize {
   const store = {
     hadLargeValues: stored.some((size) => size > 65_536),
     head: (_slot: number, key: string) => ({ size: stored[Number(key)] }),
     stats: () => ({ entries: stored.length, bytes: stored.reduce((sum, size) => sum + size, 0) }),
   };
   const view = { self: "a", ring: { isReplica: () => isReplica } };
-  return new ReplySizes(store as unknown as Store, view as unknown as ClusterView);
+  return new ReplySize(store as unknown as Store, view as unknown as ClusterView);
 }
 
-describe("ReplySizes.expect", () => {
+describe("ReplySize.expect", () => {
   test("returns the size of a replica's large copy, and 0 for a small or missing one", () => {
     const sizes = sizesAt([900_000, 100], { isReplica: true });
     sizes.note(500_000);
