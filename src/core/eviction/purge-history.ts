@@ -33,13 +33,12 @@ export class PurgeHistory {
   /** @param isLoaded Whether the store was loaded from a snapshot. */
   constructor(parts: PurgeHistoryParts, isLoaded: boolean) {
     this.#parts = parts;
-    for (let slot = 0 as Slot; isLoaded && slot < SLOT_COUNT; slot++) this.loaded(slot);
+    for (let slot = 0 as Slot; isLoaded && slot < SLOT_COUNT; slot++) this.loaded(slot, parts.store);
   }
 
-  /** Notes that the slot's entries come from disk, so that the log says nothing about them. */
-  loaded(slot: Slot): void {
-    const { store } = this.#parts;
-    this.#inheritedMax[slot] = Math.max(this.#inheritedMax[slot]!, store.floor(slot), store.newest(slot));
+  /** Notes that the slot's entries in `source` come from disk, so that the log says nothing about them. */
+  loaded(slot: Slot, source: Store): void {
+    this.#inheritedMax[slot] = Math.max(this.#inheritedMax[slot]!, source.floor(slot), source.newest(slot));
   }
 
   /** Logs that the store evicted a value or dropped a tombstone, unless this node does not hold the slot. */

@@ -150,8 +150,9 @@ export class SnapshotRestoreState {
     if (!this.isTrusted || tombstones === undefined) return this.isTrusted;
     for (const tombstone of tombstones.entries(slot)) this.#store.merge(slot, tombstone, wallMs, ANY_VERSION);
     this.#store.raiseFloor(slot, tombstones.floor(slot));
+    // Not the whole store: what it has evicted since the start says nothing against other snapshots' entries.
+    purges.loaded(slot, tombstones);
     tombstones.drop(slot);
-    purges.loaded(slot);
     // A replica that stands in for an absent one has seen none of the slot's changes.
     return this.#wasHeld?.[slot] !== 0 || (slots.isWarming(slot) && !slots.isGained(slot));
   }
