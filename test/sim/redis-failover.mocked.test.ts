@@ -113,6 +113,20 @@ test.each([
   await expect(checkStalls(true)).rejects.toThrow(/late writes/);
 });
 
+test("A connection that its client has reset skips a long MGET, and runs the write behind it", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const get = vi.spyOn(port.keyspace, "get");
+  const socket = new EventEmitter();
+  port.connect(socket);
+
+  socket.emit("data", Buffer.from(`APPEND log a\r\nMGET ${"unread ".repeat(40)}\r\nAPPEND log b\r\n`));
+  Object.assign(socket, { errored: new Error("ECONNRESET") }).emit("close");
+  await pass(port, 100);
+
+  expect(get.mock.calls.map(([key]) => key)).not.toContain("unread");
+  expect(await port.finish(send(port.connect(), ["get", "log"]))).toContain("ab");
+});
+
 test("A connection stops reading ahead at 16 MiB after a stall", async () => {
   const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
   const socket = new EventEmitter();

@@ -14,7 +14,7 @@
 // 6. After a stall of the node, nothing starts until the socket has been read, and then no write if the
 //    client has closed it (`failover/stall-check.ts`).
 // 7. Otherwise the requests that were read before the client closed still run, until one meets an outage.
-//    Lookups are skipped once no reply can be sent.
+//    Reads are skipped once no reply can be sent.
 
 import type { Socket } from "node:net";
 import type { ReadBarrier } from "../../io/flow-control/read-barrier.ts";
@@ -463,7 +463,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
       return;
     }
     // Nobody would get the value, and reading it would take the room of other clients.
-    if (this.#isReset && call.keyspace === this.#lookups) {
+    if (this.#isReset && call.spec.isReadOnly) {
       call.done(null);
       return;
     }
