@@ -2,8 +2,9 @@
 // items alive until a major collection (`number-map.ts` explains why). This one continues in a copy from time
 // to time, to which no earlier table points.
 
-/** Copying takes constant time per deletion, because it waits for this many more than there are items. */
+/** A copy waits for this many deletions, and for more with each item, so that it costs each one little. */
 const DELETIONS_PER_COPY = 1_024;
+const DELETIONS_PER_ITEM = 8;
 
 export class ShortLivedMap<K, V> {
   #map = new Map<K, V>();
@@ -19,7 +20,7 @@ export class ShortLivedMap<K, V> {
 
   delete(key: K): void {
     this.#map.delete(key);
-    if (++this.#deletions < DELETIONS_PER_COPY + this.#map.size) return;
+    if (++this.#deletions < DELETIONS_PER_COPY + DELETIONS_PER_ITEM * this.#map.size) return;
     this.#deletions = 0;
     this.#map = new Map(this.#map);
   }
