@@ -74,6 +74,7 @@ export class TimeShare implements Step {
     this.#isServing = false;
     this.#endedMs = this.#turns.nowMs();
     this.#spentMs += this.#endedMs - nowMs;
+    if (!isTurn) this.#turns.noteServed();
     if (this.#spentMs >= TURN_MS) this.wait();
   }
 }

@@ -20,7 +20,7 @@
 
 import type { Server, Socket } from "node:net";
 import type { ConnectionLimit } from "../../io/flow-control/connection-limits.ts";
-import { RoundRobinScheduler, TURN_MS } from "../../io/flow-control/round-robin-scheduler.ts";
+import { RoundRobinScheduler } from "../../io/flow-control/round-robin-scheduler.ts";
 import { ignoreError } from "../../io/network/ignore-socket-error.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
@@ -78,7 +78,7 @@ export class ConnectionGate {
   readonly #reserved = new Map<string, Unauthenticated & { readonly limit: ConnectionLimit }>();
   #servers = 0;
   /** Queues connections that have sent data, and passes one to the server per event loop turn. */
-  readonly #turns = new RoundRobinScheduler({ stepsMax: 1, turnMsMax: TURN_MS });
+  readonly #turns = new RoundRobinScheduler({ stepsMax: 1 });
   #open = 0;
   #timer: NodeJS.Timeout | undefined;
 

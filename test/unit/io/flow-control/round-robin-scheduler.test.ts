@@ -38,17 +38,22 @@ describe("RoundRobinScheduler", () => {
   });
 
   test.each([
-    [20, 20],
-    [5_000, 50],
-  ])("after %i ms of other work, runs steps for %i ms", async (otherMs, ms) => {
-    const { turns, order, stepOf, pass } = start();
+    [20, 200, 20],
+    [5_000, 200, 50],
+    [20, 1, 1],
+  ])(
+    "after %i ms of other work and %i light connections, runs steps for %i ms",
+    async (otherMs, count, ms) => {
+      const { turns, order, stepOf, pass } = start();
 
-    for (let index = 0; index < 100; index++) turns.next(stepOf("long", { ms: 1 }));
-    pass(otherMs);
-    await turn();
+      for (let index = 0; index < 100; index++) turns.next(stepOf("long", { ms: 1 }));
+      pass(otherMs);
+      for (let index = 0; index < count; index++) turns.noteServed();
+      await turn();
 
-    expect(order).toHaveLength(ms);
-  });
+      expect(order).toHaveLength(ms);
+    },
+  );
 
   test("runs all steps in one turn when they are short", async () => {
     const { turns, order, stepOf } = start();
