@@ -63,8 +63,13 @@ class KeyPage {
 
   addByHash(slot: Slot, from: number): boolean {
     const [store, keys, before] = [this.#store, this.keys, this.keys.length];
-    for (const head of store.heads(slot, { hash: from, key: "" })) {
-      if (++this.visited <= SCAN_HEADS_MAX && (!this.#isWanted(head) || this.#maybeAdd(head.key))) continue;
+    // A slot that the page can examine whole is counted at once, so that the store can skip other keys.
+    const { count } = store.digest(slot);
+    const isCounted = this.visited + count <= SCAN_HEADS_MAX;
+    if (isCounted) this.visited += count;
+    for (const head of store.heads(slot, { hash: from, key: "" }, isCounted ? this.#range.prefix : "")) {
+      const mayExamine = isCounted || ++this.visited <= SCAN_HEADS_MAX;
+      if (mayExamine && (!this.#isWanted(head) || this.#maybeAdd(head.key))) continue;
       // A cursor cannot point between keys of one hash, so they all go to the next page.
       const hash = store.hashOf(head.key) >>> 0;
       while (keys.length > before && store.hashOf(keys.at(-1)!) >>> 0 === hash) keys.pop();

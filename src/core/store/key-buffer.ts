@@ -123,6 +123,16 @@ export class KeyBuffer {
   }
 }
 
+/** Whether the stored key at word `start` may begin with the prefix. Compares only its leading ASCII. */
+export function mayStartWith(words: Int32Array, start: number, prefix: string): boolean {
+  for (let at = 0; at < prefix.length; at++) {
+    const unit = codeUnitAt(prefix, at);
+    if (unit >= 0x80) break;
+    if (unit !== ((words[start + (at >> 2)]! >>> ((at & 3) * 8)) & 0xff)) return false;
+  }
+  return true;
+}
+
 /** Decodes the stored key of `length` bytes at word `start`. */
 export function readKey(words: Int32Array, start: number, length: number): string {
   const bytes = new Array<number>(length);

@@ -506,8 +506,8 @@ export class SegmentStore implements Store {
     return this.#listing.entries(slot, part);
   }
 
-  heads(slot: Slot, part?: SlotPart): Iterable<EntryHead> {
-    return this.#listing.heads(slot, part);
+  heads(slot: Slot, part?: SlotPart, prefix?: string): Iterable<EntryHead> {
+    return this.#listing.heads(slot, part, prefix);
   }
 
   get hadLargeValues(): boolean {

@@ -5,9 +5,10 @@ import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import { freshUntil, hasMetadata, isNegativeOrPlaceholder } from "../shared/entry-metadata.ts";
 import { invalidatedEntryOf } from "./entry.ts";
 import { FINGERPRINT_BYTES, Fingerprints } from "./fingerprints.ts";
+import { mayStartWith } from "./key-buffer.ts";
 import { PackedEntry } from "./packed-entry.ts";
 import type { RecordCutoffs } from "./record-cutoffs.ts";
-import { dueAt, hashAt, originAt, TOMBSTONE, usesAt, versionAt } from "./record-layout.ts";
+import { dueAt, hashAt, keyAt, originAt, TOMBSTONE, usesAt, versionAt } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
 import { SlotCursor } from "./slot-cursor.ts";
 import { type EntryHead, type EntrySink, headOf, type SlotPart, type WalkPosition } from "./store.ts";
@@ -35,9 +36,12 @@ export class SlotListing {
     }
   }
 
-  *heads(slot: number, part?: SlotPart): Generator<EntryHead, void> {
+  *heads(slot: number, part?: SlotPart, prefix = ""): Generator<EntryHead, void> {
     const cursor = new SlotCursor(this.#table, slot, part);
-    for (let ref = cursor.next(); ref !== 0; ref = cursor.next()) yield this.headOf(ref);
+    for (let ref = cursor.next(); ref !== 0; ref = cursor.next()) {
+      const words = this.#table.log.wordsOf(ref);
+      if (mayStartWith(words, keyAt(words, this.#table.log.wordOf(ref)), prefix)) yield this.headOf(ref);
+    }
   }
 
   /** The record's head as a reader sees it. */

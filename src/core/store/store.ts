@@ -352,9 +352,9 @@ export interface Store {
   mergePacked(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**
    * Like {@link Store.entries}, without the values and as a reader sees them: `expiresAt` is when the value
-   * becomes stale, and a negative-cache entry has no `size`.
+   * becomes stale, and a negative-cache entry has no `size`. It may omit the keys without `prefix`.
    */
-  heads(slot: Slot, part?: SlotPart): Iterable<EntryHead>;
+  heads(slot: Slot, part?: SlotPart, prefix?: string): Iterable<EntryHead>;
   /**
    * The fingerprints of the slot's entries beyond `after`, in hash order, and in batches that divide no key
    * hash. Like the digest, they ignore invalidation rules. A batch is valid until the next is read, and the

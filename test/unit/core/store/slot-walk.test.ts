@@ -138,6 +138,38 @@ test.each(["", "{t}777"])("scanSlots reads each key of a large slot once with th
   expect(keys.sort()).toEqual(KEYS.filter((key) => key.startsWith(prefix)).sort());
 });
 
+test("scanSlots lists the keys with a prefix, whatever their characters and the size of a page", () => {
+  const text = fc.string({ unit: fc.constantFrom("a", "b", "é", "😀", "\0"), maxLength: 6 });
+  const property = fc.property(fc.uniqueArray(text), text, fc.nat(3), (names, name, more) => {
+    const [keys, prefix] = [names.map((each) => `{t}${each}`), `{t}${name.slice(0, 2)}`];
+    const parts = { store: storeOf(keys), wallMs: 1 };
+    const listed: string[] = [];
+
+    for (let after = hashCursor(0); after !== ""; ) {
+      const page = scanSlots({ slots: [SLOT], after, prefix, limit: 1 + more }, parts, () => true)!;
+      listed.push(...page.keys);
+      after = page.after;
+    }
+
+    expect(listed.sort()).toEqual(keys.filter((key) => key.startsWith(prefix)).sort());
+  });
+  fc.assert(property, { seed: 1, numRuns: 100 });
+});
+
+test("scanSlots decodes only the keys with the prefix when a slot fits into a page", () => {
+  const parts = { store: storeOf(KEYS.slice(0, 1_000)), wallMs: 1 };
+  const keyOf = vi.spyOn(RecordTable.prototype, "keyOf");
+
+  const page = scanSlots(
+    { slots: [SLOT], after: hashCursor(0), prefix: "{t}77", limit: 50 },
+    parts,
+    () => true,
+  );
+
+  expect(page!.keys).toHaveLength(11);
+  expect(keyOf).toHaveBeenCalledTimes(11);
+});
+
 test.each([2, 20])("scanSlots lists all keys in pages of %i when several share each hash", (limit) => {
   const keys = KEYS.slice(0, 500);
   const parts = { store: storeOf(keys, colliding), wallMs: 1 };
