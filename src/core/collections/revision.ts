@@ -53,7 +53,7 @@ export function revisionOfMembers(
 }
 
 interface ChangedPart {
-  /** Some members of a collection. Of a list, the elements at one end, which can only be removed. */
+  /** Some members of a collection. Of a list, the elements at one end. */
   readonly before: Collection;
   /** What replaces them; `undefined` for nothing. */
   readonly after: Collection | undefined;
@@ -66,10 +66,7 @@ export function revisionOfPart(
   entry: Pick<Entry, "version" | "expiresAt">,
 ): CollectionEdit {
   const { kind } = before;
-  if (kind === "list") {
-    const kept = byRanks(before.size - (after?.size ?? 0), -1, isFromEnd);
-    return revisionWith(kind, [["keepRange", packSelection(kind, kept, 0)]], entry);
-  }
+  if (kind === "list") return revisionWith(kind, listEndSteps({ before, after, isFromEnd }), entry);
   const removed = ranksBetween(0, before.size)
     .map((rank): MemberRecord => [before.member(rank), NO_PAYLOAD])
     .filter(([member]) => (after?.rankOf(member) ?? -1) < 0);
@@ -77,6 +74,22 @@ export function revisionOfPart(
     (rank): MemberRecord => [after!.member(rank), after!.payload(rank)], // it has this rank
   );
   return revisionOfMembers(kind, { removed, put }, entry);
+}
+
+/** Replaces the elements from a list's end up to the innermost one that has changed. */
+function listEndSteps({ before, after, isFromEnd }: ChangedPart): readonly Step[] {
+  const outwards = (list: Collection | undefined): Uint8Array[] => {
+    const elements = ranksBetween(0, list?.size ?? 0).map((rank) => list!.member(rank)); // it has this rank
+    return isFromEnd ? elements : elements.reverse();
+  };
+  const [old, next] = [outwards(before), outwards(after)];
+  let same = 0;
+  while (same < Math.min(old.length, next.length) && compareBytes(old[same]!, next[same]!) === 0) same++;
+  const pushed = next.slice(same).map((element): MemberRecord => [element, NO_PAYLOAD]);
+  return [
+    ["keepRange", packSelection("list", byRanks(old.length - same, -1, isFromEnd), 0)],
+    ...stepOf("list", isFromEnd ? "pushLast" : "pushFirst", pushed),
+  ];
 }
 
 function revisionWith(

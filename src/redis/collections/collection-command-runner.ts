@@ -48,7 +48,7 @@ export interface Part {
 }
 
 export interface CollectionCommand {
-  /** Given only these members of its first key, `run` has the same result; `undefined` if it needs all. */
+  /** Given only these members of its one key, `run` has the same result; `undefined` if it needs all. */
   part?(call: Call, wallMs: number): Part | undefined;
   /** Converts the command to one write request on its first key; `undefined` if its options prevent that. */
   native?(call: Call, wallMs: number): NativeEdit | undefined;

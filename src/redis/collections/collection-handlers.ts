@@ -43,7 +43,7 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
       if (answer.kind === "failed" && !needsTransaction(answer)) return writeError(answer);
     }
     const writeWhole = (): Promise<Reply> => runAsTransaction(onKeyspace, call, context);
-    return isNative ? writePart({ command, writeWhole }, call, context) : writeWhole();
+    return writePart({ command, writeWhole }, call, context);
   };
   const run: Handler = (call, context) =>
     call.keyspace.isPrivateView ? onKeyspace(call, context) : write(call, context);

@@ -107,6 +107,11 @@ const lindex: ReadCommand = {
 };
 
 const lset: CollectionCommand = {
+  part(call) {
+    const index = parseInt64(call.word(2));
+    if (index === undefined) return undefined;
+    return { kind: "list", selection: byRanks(0, Number(index < 0 ? -1n - index : index), index < 0) };
+  },
   run(call, keys) {
     const list = keys.open(1, "list");
     if (list.size === 0) throw new CommandError("ERR no such key");

@@ -9,11 +9,13 @@ import { headerOf } from "../../core/collections/collection-format.ts";
 import { revisionOfPart } from "../../core/collections/revision.ts";
 import { OUTLINE, packSelection, parseSelected } from "../../core/collections/selection.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Context } from "../calls/command-context.ts";
 import { ask } from "../keyspace/fan-out.ts";
 import { release, reserve } from "../keyspace/key-reservations.ts";
 import type { Got } from "../keyspace/keyspace.ts";
+import { keyIndexes } from "../protocol/command-table.ts";
 import { errorOf, isOutage, replyToError } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
@@ -31,6 +33,7 @@ type Ended = { readonly reply: Reply; readonly isWritten?: true } | undefined;
 interface PartialWrite {
   readonly command: CollectionCommand;
   readonly part: Part;
+  readonly key: string;
 }
 
 /** Runs the command on its members alone if that is possible and cheaper, and otherwise by `writeWhole`. */
@@ -40,13 +43,15 @@ export async function writePart(
   context: Context,
 ): Promise<Reply> {
   const { edits, wallMs } = context.services;
-  const part = command.part?.(call, wallMs());
+  const [index, ...others] = keyIndexes(call.spec, call.request);
+  if (index === undefined || others.length > 0) return writeWhole();
+  const key = call.key(index);
+  const part = isLongKey(key) ? undefined : command.part?.(call, wallMs());
   if (part === undefined || !isSmall(part)) return writeWhole();
-  const key = call.key(1);
   const { partWriters } = edits;
   partWriters.set(key, (partWriters.get(key) ?? 0) + 1);
   try {
-    const ended = await maybeWritePart({ command, part }, call, context);
+    const ended = await maybeWritePart({ command, part, key }, call, context);
     return ended === undefined ? await writeWhole() : ended.reply;
   } finally {
     const count = partWriters.get(key)! - 1; // it includes this command
@@ -57,7 +62,7 @@ export async function writePart(
 
 async function maybeWritePart(write: PartialWrite, call: Call, context: Context): Promise<Ended> {
   const { edits, keyspace, localSize } = context.services;
-  const key = call.key(1);
+  const { key } = write;
   let bytes = localSize(key);
   if (bytes === undefined) {
     const outline = await ask((waiter) => keyspace.get(key, OUTLINE, waiter));
@@ -89,12 +94,11 @@ function isSmall({ selection: { type, operands, count } }: Part): boolean {
 }
 
 async function attempt(
-  { command, part, round }: PartialWrite & { readonly round: number },
+  { command, part, key, round }: PartialWrite & { readonly round: number },
   call: Call,
   context: Context,
 ): Promise<Ended | "conflict"> {
   const { keyspace, wallMs } = context.services;
-  const key = call.key(1);
   const wanted = packSelection(part.kind, part.selection, wallMs());
   const entry = await ask((waiter) => keyspace.get(key, wanted, waiter, round === 0 ? undefined : "quorum"));
   if (entry.kind === "failed") return { reply: errorOf(entry, true) };

@@ -133,17 +133,25 @@ export function removeCommand(kind: CollectionKind): CollectionCommand {
 /** Builds ZMPOP or LMPOP, which pop from the first of their keys that exists. */
 export function multiPopCommand<E extends string>(
   kind: CollectionKind,
-  ends: readonly E[],
+  ends: readonly [first: E, last: E],
   popFrom: (collection: Collection, end: E, count: number) => Reply,
 ): CollectionCommand {
+  const parse = (call: Call): { readonly endAt: number; readonly end: E; readonly count: number } => {
+    const endAt = 2 + positiveAt(call, 1, "numkeys");
+    const end = ends.find((each) => each === call.option(endAt));
+    if (end === undefined) throw new CommandError(SYNTAX_ERROR);
+    const hasCount = call.count > endAt + 2 && call.option(endAt + 1) === "count";
+    const count = hasCount ? positiveAt(call, endAt + 2, "count") : 1;
+    if (call.count !== endAt + (hasCount ? 3 : 1)) throw new CommandError(SYNTAX_ERROR);
+    return { endAt, end, count };
+  };
   return {
+    part(call) {
+      const { end, count } = parse(call);
+      return { kind, selection: byRanks(0, count - 1, end === ends[1]) };
+    },
     run(call, keys) {
-      const endAt = 2 + positiveAt(call, 1, "numkeys");
-      const end = ends.find((each) => each === call.option(endAt));
-      if (end === undefined) throw new CommandError(SYNTAX_ERROR);
-      const hasCount = call.count > endAt + 2 && call.option(endAt + 1) === "count";
-      const count = hasCount ? positiveAt(call, endAt + 2, "count") : 1;
-      if (call.count !== endAt + (hasCount ? 3 : 1)) throw new CommandError(SYNTAX_ERROR);
+      const { endAt, end, count } = parse(call);
       for (let index = 2; index < endAt; index++) {
         const collection = keys.open(index, kind);
         if (collection.size === 0) continue;

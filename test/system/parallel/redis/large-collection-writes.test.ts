@@ -26,15 +26,25 @@ afterEach(() => {
 });
 afterAll(stopNodes);
 
-const run = (redis: RawRedis, key: string, [name, ...rest]: readonly string[]) =>
-  send(redis, [name!, key, ...rest]);
+const run = (redis: RawRedis, key: string, command: readonly string[]) => send(redis, wordsOf(key, command));
+
+function wordsOf(key: string, [name, ...rest]: readonly string[]): string[] {
+  return name!.endsWith("mpop") ? [name!, "1", key, ...rest] : [name!, key, ...rest];
+}
 
 function commandsOf(kind: string, prng: Prng): string[][] {
   const [member, other] = [1, 2].map(() =>
     prng.chance(0.8) ? MEMBERS[400 + prng.below(6)]! : `new${prng.below(3)}`,
   );
   const [count, score] = [String(1 + prng.below(3)), String(395 + prng.below(15))];
-  if (kind === "list") return [["lpop"], ["rpop"], ["lpop", count], ["rpop", count]];
+  if (kind === "list")
+    return [
+      [prng.pick(["lpop", "rpop"])!],
+      [prng.pick(["lpop", "rpop"])!, count],
+      ["lmpop", prng.pick(["left", "right"])!, "count", count],
+      ["lset", String(prng.below(11) - 5), member!],
+      ["lset", prng.pick(["-1010", "-900", "900", "1010"])!, member!],
+    ];
   if (kind === "hash")
     return [
       ["hincrbyfloat", member!, "0.5"],
@@ -49,6 +59,7 @@ function commandsOf(kind: string, prng: Prng): string[][] {
     ["zadd", "xx", "incr", count, member!],
     ["zpopmin"],
     ["zpopmax", count],
+    ["zmpop", prng.pick(["min", "max"])!, "count", count],
   ];
 }
 
@@ -68,13 +79,13 @@ test.each([
     }
     const committed = vi.spyOn(KeyView.prototype, "done");
 
-    for (let count = 1; count <= 40; count++) {
+    for (let count = 1; count <= 60; count++) {
       const redis = prng.pick(connections)!;
-      const [name, ...rest] = prng.pick(commandsOf(kind, prng))!;
-      const reply = await run(redis, key, [name!, ...rest]);
+      const command = prng.pick(commandsOf(kind, prng))!;
+      const reply = await run(redis, key, command);
 
-      expect(await send(redis, ["multi"], [name!, twin, ...rest], ["exec"])).toBe(
-        `+OK\r\n+QUEUED\r\n*1\r\n${reply}`,
+      expect(await send(redis, ["multi"], wordsOf(twin, command), ["exec"])).toBe(
+        `+OK\r\n+QUEUED\r\n*1\r\n${reply.replace(key, twin)}`,
       );
       expect(committed).toHaveBeenCalledTimes(count);
     }
@@ -106,6 +117,17 @@ test.each([
     expect(await run(connections[0]!, name, ["exists"])).toBe(":0\r\n");
   },
 );
+
+test("LSET keeps a large list and its TTL when it replaces the innermost of all its elements", async () => {
+  const redis = await dial(nodes[0]!);
+  await run(redis, "replaced", FILLS.list);
+  await run(redis, "replaced", ["expireat", "4000000002"]);
+
+  expect(await run(redis, "replaced", ["lset", "999", "new"])).toBe("+OK\r\n");
+
+  expect(bulkStrings(await run(redis, "replaced", ["lrange", "0", "-1"]))).toEqual(MEMBERS.with(999, "new"));
+  expect(await run(redis, "replaced", ["expiretime"])).toBe(":4000000002\r\n");
+});
 
 test("RPOP deletes a large list when it takes all its elements", async () => {
   const redis = await dial(nodes[0]!);
