@@ -82,20 +82,23 @@ export class BulkRunner {
 }
 
 class BulkDeadline implements TimeLimit {
-  readonly startMs: number;
+  startMs = 0;
   readonly timeoutMs: number;
   readonly isIdleTimeout: boolean;
-  #endMs: number;
+  #endMs = 0;
   /** When a call last succeeded; initially, when the bulk call started. */
-  #successMs: number;
+  #successMs = 0;
   /** The deadline that was last given to the bulk call's requests in flight. */
-  #announcedMs: number;
+  #announcedMs = 0;
 
-  constructor({ timeoutMs, isTotalTimeout }: BulkLimits, nowMs: number) {
-    this.startMs = nowMs;
+  constructor({ timeoutMs, isTotalTimeout }: BulkLimits) {
     this.timeoutMs = timeoutMs;
     this.isIdleTimeout = !isTotalTimeout;
-    this.#endMs = nowMs + timeoutMs;
+  }
+
+  start(nowMs: number): void {
+    this.startMs = nowMs;
+    this.#endMs = nowMs + this.timeoutMs;
     this.#successMs = nowMs;
     this.#announcedMs = this.deadlineMs;
   }
@@ -145,13 +148,15 @@ class BulkCall {
   #isOver = false;
 
   constructor(runner: BulkRunner, steps: readonly Step[], caller: BulkCaller) {
-    this.time = new BulkDeadline(caller.plan, runner.driver.nowMs());
+    this.time = new BulkDeadline(caller.plan);
     this.#runner = runner;
     this.#caller = caller;
     this.#results = filledArray<CallResult>(steps.length);
     this.#calls = steps.map((step, index) =>
       runner.order.reserve(step, this.time, new BulkWaiter(this, index)),
     );
+    // Taking the places of a million keys can take longer than the timeout.
+    this.time.start(runner.driver.nowMs());
   }
 
   launch(): void {

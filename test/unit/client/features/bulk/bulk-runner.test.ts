@@ -36,6 +36,10 @@ class SlowDriver
     return this.#timeMs;
   }
 
+  block(ms: number) {
+    this.#timeMs += ms;
+  }
+
   beforeClose() {}
 
   get runner() {
@@ -93,7 +97,7 @@ class SlowDriver
     const call = this.#open.get(callId);
     this.#open.delete(callId);
     call?.waiter.settle(
-      isGood
+      isGood && call.deadlineMs >= this.#timeMs
         ? { kind: "written", id: 1, outcome: true }
         : new CacheError("ERR_TIMEOUT", "No success", { applied: "maybe" }),
     );
@@ -125,6 +129,16 @@ test("calls on many keys take as long as they get on, where nobody has set their
   expect(written.end).toHaveLength(COUNT);
   expect(read.end).toHaveLength(COUNT);
   expect(written.ms).toBeGreaterThan(9_000);
+});
+
+test("calls on many keys succeed when taking their places in the order outlasts the timeout", async () => {
+  const driver = new SlowDriver(500);
+  const { runner } = driver;
+  runner.order.onWrite = () => driver.block(0.25);
+
+  const { end } = await driver.run(writeMany(runner, WRITES, limits(1_000, false)));
+
+  expect(end).toHaveLength(COUNT);
 });
 
 test("calls on many keys end when their time has passed without a success", async () => {
