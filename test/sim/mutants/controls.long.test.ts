@@ -18,7 +18,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "forgotten-first": 5,
   "lasting-lease": 3,
   "early-ack": 4,
-  "wall-clock-locks": 2,
+  "wall-clock-locks": 3,
   "hasty-replica": 5,
   "hasty-copies": 6,
   "no-refusal": 2,

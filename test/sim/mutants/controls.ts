@@ -608,7 +608,8 @@ export const CONTROLS: readonly Control[] = [
     title: "the lease of a lock is measured with wall clocks, which somebody sets now and then",
     overrides: { lockClock: ({ wallMs }) => wallMs },
     scenario: "locks",
-    catches: ["a lock has one holder", "storage takes what the holder writes"],
+    // A caller whose clock was set back also accepts a grant that arrives after its lease.
+    catches: ["a lock has one holder", "storage takes what the holder writes", "tokens of a lock rise"],
   },
   {
     name: "empty-copies",
