@@ -157,8 +157,8 @@ export class ClientDriver {
   }
 
   /**
-   * Adds a read to the current batch. The batch is sent when the calling code returns or awaits. The read's
-   * timeout starts then, so that long synchronous code does not use it up.
+   * Adds a read to the current batch. The batch is sent when the calling code returns or awaits, or before
+   * any other call starts. The read's timeout starts then, so that long synchronous code does not use it up.
    */
   batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
     if (this.isClosed) {
@@ -202,6 +202,7 @@ export class ClientDriver {
 
   /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */
   start(request: CallRequest, deadlineMs: number, caller: Waiter, now?: Now): number {
+    this.#batches.flush();
     const waiter = this.#near?.calling(request, caller) ?? caller;
     if (this.#runner.isOver || (this.isClosed && waiter.isSubCall !== true)) {
       const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";

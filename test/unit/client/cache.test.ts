@@ -306,14 +306,6 @@ describe("Cache calls", () => {
     ]);
   });
 
-  test("Cache sends the reads of one task in one run when writes of other keys lie between them", async () => {
-    const { cluster, cache } = await start({ nodes: 1 });
-
-    await Promise.all([cache.get("a"), cache.increment("n"), cache.get("b")]);
-
-    expect(cluster.nodes[0]!.requests.map(({ kind }) => kind).slice(-3)).toEqual(["write", "get", "get"]);
-  });
-
   test("Cache gives each of many reads of one task its own value", async () => {
     const { cache } = await start();
     const keys = Array.from({ length: 1_500 }, (_, index) => `key:${index}`);
