@@ -103,6 +103,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
   readonly #writer = new ReplyWriter();
   /** The requests that are in the order or have ended, as sent. A reply waits for earlier ones. */
   readonly #running: Call[] = [];
+  /** How many of them the node's budget knows of. */
+  #parsedCount = 0;
   readonly #window = new ReadWindow(RUNNING_MAX);
   readonly #order = new CommandOrder<Step>();
   readonly #budget: ReplyBudget;
@@ -411,6 +413,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
   /** Parses one more request into `#next`, and returns whether there was one. */
   #parseNext(): boolean {
     if (this.#order.isExclusive || this.#running.length >= this.#window.count) return false;
+    if (!this.#ports.input.mayParse(this.#running.length)) return false;
     if (this.#ports.services.keyspace.isFull) {
       this.#isHeld = true;
       this.#ports.hold(this);
@@ -451,6 +454,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
       return;
     }
     this.#running.push(call);
+    this.#countParsed();
     if (call.isDone) return;
     call.ticket = this.#order.enter(step, claim);
     if (!isLone && call.ticket.blockers === 0) this.#start(step);
@@ -488,6 +492,13 @@ export class Connection implements SessionOutput, CallListener, Checked {
       ended++;
     }
     this.#running.splice(0, ended);
+    this.#countParsed();
+  }
+
+  #countParsed(): void {
+    const count = this.#isClosed ? 0 : this.#running.length;
+    this.#ports.input.parsedCount += count - this.#parsedCount;
+    this.#parsedCount = count;
   }
 
   #writeReply(call: Call): void {
@@ -549,6 +560,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #forget(): void {
     const { pubSub, tracker } = this.#ports.services;
     this.#isClosed = true;
+    this.#countParsed();
     this.#ports.input.release(this);
     this.#share.leave();
     this.#budget.close();

@@ -1,4 +1,4 @@
-// Bounds the requests that a node has read from its Redis clients and not yet parsed.
+// Bounds the requests that a node has read from its Redis clients and not yet answered.
 //
 // A client may send a pipeline and exit. The first reply then resets the connection, which discards whatever
 // is still in the socket. So a connection reads ahead of its commands while the node's budget has room.
@@ -10,11 +10,21 @@ const READ_AHEAD_BYTES_MAX = 4 * 1024 * 1024;
 const ALL_READ_AHEAD_BYTES_MAX = 8 * 1024 * 1024;
 /** With more input than this, a connection that its client resets drops its commands. */
 const ALL_BYTES_MAX = 64 * 1024 * 1024;
+/** A parsed request takes about a kilobyte. Beyond so many in all, each connection keeps only a few. */
+const ALL_PARSED_MAX = 8_192;
+const PARSED_MIN = 16;
 
 export class InputBudget {
+  /** The requests of all connections that are parsed, and whose replies are not written yet. */
+  parsedCount = 0;
   /** The connections that hold more than `INPUT_BYTES_HIGH`, or whose client has gone. */
   readonly #held = new Map<object, number>();
   #bytes = 0;
+
+  /** Whether a connection with so many parsed requests may parse another. */
+  mayParse(count: number): boolean {
+    return count < PARSED_MIN || this.parsedCount < ALL_PARSED_MAX;
+  }
 
   /** Notes the unparsed input of an open connection, and returns whether it may read more. */
   mayRead(connection: object, bytes: number): boolean {

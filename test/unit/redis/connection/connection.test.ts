@@ -5,6 +5,7 @@ import { RoundRobinScheduler } from "../../../../src/io/flow-control/round-robin
 import { Connection, type ConnectionPorts } from "../../../../src/redis/connection/connection.ts";
 import { InputBudget } from "../../../../src/redis/connection/input-budget.ts";
 import { StallCheck } from "../../../../src/redis/failover/stall-check.ts";
+import { COMMANDS } from "../../../../src/redis/protocol/command-table.ts";
 import { deferred } from "../../../../src/server/async-helpers.ts";
 
 function setUp(over: object = {}) {
@@ -12,7 +13,14 @@ function setUp(over: object = {}) {
   const keyspace = { isFull: false, view: { ring: {} } };
   const held: Connection[] = [];
   const ports = {
-    services: { isSecured: false, wallMs: () => 0, keyspace, counters: {}, pubSub: { forget: () => {} } },
+    services: {
+      isSecured: false,
+      wallMs: () => 0,
+      isLoading: () => false,
+      keyspace,
+      counters: {},
+      pubSub: { forget: () => {} },
+    },
     limits: { argumentsMax: 10, argumentBytesMax: 1024 * 1024, requestBytesMax: 1024 * 1024 },
     stalls: new StallCheck({ detectStall: () => {}, connections: () => [], nowMs: () => 0 }),
     input: new InputBudget(),
@@ -55,6 +63,37 @@ test("Connection yields to the event loop within a pipeline that outlasts its sh
   expect(commands).toBeGreaterThan(0);
   expect(commands).toBeLessThan(200);
   await vi.waitFor(() => expect(commands).toBe(1_000));
+});
+
+test("Connection parses only a few requests while those of other connections fill the node's budget", () => {
+  const input = new InputBudget();
+  const hanging = { spec: COMMANDS.get("incr"), handler: () => undefined };
+  const open = () => {
+    const { socket, connection } = setUp({ input, isUnordered: true, commandOf: () => hanging });
+    socket.emit("data", Buffer.from("INCR n\r\n".repeat(100)));
+    return connection;
+  };
+  const first = Array.from({ length: 256 }, open);
+
+  expect(first.at(-1)!.pending).toBe(32);
+  expect(open().pending).toBe(16);
+});
+
+test("Connection gives its parsed requests back to the node's budget when it closes", async () => {
+  const [input, closed] = [new InputBudget(), deferred<void>()];
+  const { socket } = setUp({
+    input,
+    isUnordered: true,
+    commandOf: () => ({ spec: COMMANDS.get("incr"), handler: () => undefined }),
+    onClose: () => closed.resolve(),
+  });
+  socket.emit("data", Buffer.from("INCR n\r\n".repeat(10)));
+  expect(input.parsedCount).toBe(10);
+
+  socket.destroy();
+  await closed.promise;
+
+  expect(input.parsedCount).toBe(0);
 });
 
 test.each([
