@@ -26,6 +26,8 @@ import {
 
 type End = "left" | "right";
 
+/** A partial LSET stores all elements up to its index again. Further in, a transaction can be cheaper. */
+const NEAR_END_MAX = 64;
 const ZERO_RANK =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list";
 
@@ -109,7 +111,7 @@ const lindex: ReadCommand = {
 const lset: CollectionCommand = {
   part(call) {
     const index = parseInt64(call.word(2));
-    if (index === undefined) return undefined;
+    if (index === undefined || Math.abs(Number(index)) > NEAR_END_MAX) return undefined;
     return { kind: "list", selection: byRanks(0, Number(index < 0 ? -1n - index : index), index < 0) };
   },
   run(call, keys) {

@@ -43,7 +43,7 @@ function commandsOf(kind: string, prng: Prng): string[][] {
       [prng.pick(["lpop", "rpop"])!, count],
       ["lmpop", prng.pick(["left", "right"])!, "count", count],
       ["lset", String(prng.below(11) - 5), member!],
-      ["lset", prng.pick(["-1010", "-900", "900", "1010"])!, member!],
+      ["lset", prng.pick(["-64", "64"])!, member!],
     ];
   if (kind === "hash")
     return [
@@ -120,12 +120,13 @@ test.each([
 
 test("LSET keeps a large list and its TTL when it replaces the innermost of all its elements", async () => {
   const redis = await dial(nodes[0]!);
-  await run(redis, "replaced", FILLS.list);
+  const elements = ["a", "b", "c"].map((letter) => letter.repeat(20_000));
+  await run(redis, "replaced", ["rpush", ...elements]);
   await run(redis, "replaced", ["expireat", "4000000002"]);
 
-  expect(await run(redis, "replaced", ["lset", "999", "new"])).toBe("+OK\r\n");
+  expect(await run(redis, "replaced", ["lset", "2", "new"])).toBe("+OK\r\n");
 
-  expect(bulkStrings(await run(redis, "replaced", ["lrange", "0", "-1"]))).toEqual(MEMBERS.with(999, "new"));
+  expect(bulkStrings(await run(redis, "replaced", ["lrange", "0", "-1"]))).toEqual(elements.with(2, "new"));
   expect(await run(redis, "replaced", ["expiretime"])).toBe(":4000000002\r\n");
 });
 
