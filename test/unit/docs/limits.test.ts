@@ -95,6 +95,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     "redis PERIOD_MS script-log.ts",
   ],
   "request size": ["redis ARGUMENTS_MAX"],
+  "pipelined requests that have begun": ["redis RUNNING_MAX", "redis PARSED_MIN", "redis ALL_PARSED_MAX"],
   "unread replies of one client": [
     "redis OUTPUT_BYTES_HIGH",
     "redis CONNECTION_BYTES_MAX",
