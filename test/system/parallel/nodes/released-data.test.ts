@@ -11,7 +11,7 @@ import { PATIENT_NODE, start, stopNodes } from "../../../support/redis-nodes.ts"
 import { ringhold } from "../../../support/run-command.ts";
 
 const FIXTURES = join(import.meta.dirname, "../../../support/fixtures");
-const RELEASES = ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"];
+const RELEASES = ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0"];
 const folder = mkdtempSync(join(tmpdir(), "ringhold-released-"));
 
 afterAll(async () => {
