@@ -76,8 +76,14 @@ function waysOf(race: Race, { calls }: Run, side: number, maySplit: boolean): Or
   const [name, { result }] = [race.calls[side]!, calls[side]!];
   const splits = maySplit ? splitsOf(name, side) : [];
   const whole = [[{ side }], ...splits, ...(maySplit ? repeatsOf(race.calls, side) : [])];
+  // The client repeats a failed removal, which then also takes what was written in its first 100 ms.
+  const repeated = REMOVAL.test(name) && !isCommand(race.kind, name) ? [[{ side }, { side }]] : [];
   if (result.isFailure)
-    return [[], ...(result.mayBeApplied ? whole : []), ...splits.map((way) => way.slice(0, 1))];
+    return [
+      [],
+      ...(result.mayBeApplied ? [...whole, ...repeated] : []),
+      ...splits.map((way) => way.slice(0, 1)),
+    ];
   // These read first and then store on condition, so that another write makes them do nothing.
   const hasYielded =
     name.startsWith("getOrSet") ||
