@@ -11,6 +11,8 @@ import type { EventQueue } from "../world/event-queue.ts";
 
 /** How long a script waits in all for frames that timers send. Longer delays may cause stale reads. */
 const WAIT_MS_MAX = 8;
+/** An older frame goes first. A favourite's retries could otherwise keep back the frame that they await. */
+const HELD_MS_MAX = 100;
 /** Beyond every timeout of a call. */
 const RACE_MS_MAX = 15_000;
 
@@ -40,6 +42,7 @@ export interface Step extends Delivery {
 
 interface Waiting extends Delivery {
   readonly number: number;
+  readonly sinceMs: number;
   deliver(): void;
 }
 
@@ -87,7 +90,16 @@ export class Deliveries {
     const waiting = this.#links.get(link) ?? [];
     if (label === "" && waiting.length === 0 && !this.#isMuted(link)) return false;
     const { causes, caller } = this.#known.get(source) ?? { causes: 0n, caller: source };
-    waiting.push({ link, target, label, caller, causes, deliver, number: this.#count++ });
+    waiting.push({
+      link,
+      target,
+      label,
+      caller,
+      causes,
+      deliver,
+      number: this.#count++,
+      sinceMs: this.#queue.nowMs,
+    });
     this.#links.set(link, waiting);
     return true;
   }
@@ -112,7 +124,8 @@ export class Deliveries {
       } else if (heads.length > 0) {
         const link = isScripted ? script[this.done.length] : undefined;
         const isPreferred = (head: Waiting) =>
-          head.link !== slowLink && head.caller === (favourite ?? head.caller);
+          this.#queue.nowMs - head.sinceMs > HELD_MS_MAX ||
+          (head.link !== slowLink && head.caller === (favourite ?? head.caller));
         const next = link ? heads.find((head) => head.link === link) : (heads.find(isPreferred) ?? heads[0]);
         if (next !== undefined) this.#deliver(next, heads);
         else this.#waitedMs += this.#stepMs;
