@@ -28,23 +28,10 @@ export interface NodeAnswer {
 /** A request fails if its response body is larger than this. Real responses from nodes are much smaller. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
-/** A node of 0.10.0 has asked for the secret itself, on a connection without TLS. */
-export class PlaintextLoginError extends Error {
-  override readonly name = "PlaintextLoginError";
-  readonly address: string;
-
-  constructor(address: string) {
-    super(
-      `${address}: runs 0.10.0, whose status needs the secret in clear text: upgrade it, or name an upgraded node`,
-    );
-    this.address = address;
-  }
-}
-
 /**
  * Sends `GET path` to the node at `address` (`host:port`), and again with a proof if the node asks for one.
  *
- * @throws {Error} on timeout or connection error, or a {@link PlaintextLoginError}
+ * @throws {Error} on timeout or connection error
  */
 export async function httpGet(
   address: string,
@@ -56,9 +43,9 @@ export async function httpGet(
   const request = { address, path, tls, timeoutMs };
   const { challenge, ...answer } = await exchange(request);
   if (answer.status !== 401 || secrets[0] === undefined) return answer;
-  const proof = answerChallenge(challenge, path, { user, secrets });
-  if (proof === undefined && tls === undefined) throw new PlaintextLoginError(address);
-  const authorization = proof ?? `Basic ${Buffer.from(`${user ?? ""}:${secrets[0]}`).toString("base64")}`;
+  const authorization = answerChallenge(challenge, path, { user, secrets });
+  if (authorization === undefined)
+    throw new Error(`${address}: sent no login challenge, so it is not a node of Ringhold 0.11.0 or later`);
   const { status, body } = await exchange(request, { authorization });
   return { status, body };
 }

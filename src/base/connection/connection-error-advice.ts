@@ -28,7 +28,7 @@ export function adviceForCommand(message: string): string {
 export function tooOld(name: string, role: "client" | "node"): string {
   const remedy =
     role === "client"
-      ? "Upgrade its package to 0.10.0 or later"
-      : "Upgrade through 0.10.0, or stop all nodes and start this release from their snapshots. For a background node, stop its application for 10 s";
-  return `Refusing ${name}, which runs Ringhold 0.9.0 or older. ${remedy}`;
+      ? "Upgrade its package to 0.11.0 or later"
+      : "Upgrade through 0.11.0, or stop all nodes and start this release from their snapshots. For a background node, stop its application for 10 s";
+  return `Refusing ${name}, which runs Ringhold 0.10.0 or older. ${remedy}`;
 }

@@ -2,7 +2,6 @@
 // until Ctrl-C; `--check` sets the exit code by the health; `--json` prints the queried node's full status.
 
 import type { Command } from "commander";
-import type { NodeStatus } from "../../core/status.ts";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";
 import { describeError, EXIT } from "../errors.ts";
 import { option } from "../options.ts";
@@ -16,11 +15,9 @@ import {
 import { widthOf } from "../output/fit-width.ts";
 import { redraw } from "../output/live-view.ts";
 import { noteLines, renderMembers, renderVerdict } from "../output/members-table.ts";
-import { paintFor, printJson, printLine, printNote, printResult } from "../output/output.ts";
+import { paintFor, printJson, printResult } from "../output/output.ts";
 import { untilInterrupted } from "../process/signals.ts";
 import { clientCommand } from "./client-command.ts";
-
-type Health = Pick<NodeStatus, "isSafe" | "verdict">;
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
@@ -42,35 +39,12 @@ export function statusCommand(): Command {
 async function showOnce(options: StatusOptions): Promise<void> {
   const http = httpOptions(options);
   if (options.json && !options.check) return printJson(await fetchFirstStatus(options.server.seeds, http));
-  const { PlaintextLoginError } = await import("../../local/node-http.ts");
-  const view = await collectView(options.server.seeds, http).catch((error: Error) => {
-    if (error.cause instanceof PlaintextLoginError && !options.json) return error.cause;
-    throw error;
-  });
-  if (view instanceof PlaintextLoginError) {
-    const health = await fetchHealth(view.address, options);
-    printNote(view.message);
-    printLine(health.verdict);
-    return options.check ? exitBy(health) : undefined;
-  }
+  const view = await collectView(options.server.seeds, http);
   printResult(options, view.asked, ...renderMembers(view, paintFor(process.stdout), widthOf(process.stdout)));
   if (!options.check) return;
   const worst = worstStatus(view);
-  exitBy(
-    worst.isSafe && view.olderMember !== undefined ? await fetchHealth(view.olderMember, options) : worst,
-  );
-}
-
-/** Asks `/safez`, which needs no secret, for the verdict of a node of 0.10.0 and its peers. */
-async function fetchHealth(address: string, { timeout }: StatusOptions): Promise<Health> {
-  const { httpGet } = await import("../../local/node-http.ts");
-  const { status, body } = await httpGet(address, "/safez", { timeoutMs: timeout });
-  return { isSafe: status === 200, verdict: body.trim() };
-}
-
-function exitBy(health: Health): void {
-  if (isUnavailable(health)) process.exitCode = EXIT.unavailable;
-  else if (!health.isSafe) process.exitCode = EXIT.notSafe;
+  if (isUnavailable(worst)) process.exitCode = EXIT.unavailable;
+  else if (!worst.isSafe) process.exitCode = EXIT.notSafe;
 }
 
 async function watch(options: StatusOptions): Promise<void> {

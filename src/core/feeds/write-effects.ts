@@ -1,7 +1,7 @@
 // What a write did to its key, for the names of Redis keyspace notifications. A replica gets entries and not
 // commands, and one entry may stand for several writes. So it compares the entry with the one before.
 //
-// The effects travel as one more byte of the event's payload, which a node of protocol 1 ignores and omits.
+// The effects travel as one more byte of the event's payload.
 
 import { compareBytes, headerBytes, headerOf, LAYOUTS } from "../collections/collection-format.ts";
 import type { Content } from "../messages/values.ts";

@@ -5,7 +5,6 @@
 // pass the removal on. One revoked lease for each slot is enough.
 
 import { allSlots, type MemberId, type Slot } from "../../base/ids.ts";
-import { PROTOCOL_2 } from "../messages/protocol.ts";
 import type { LeasesRevoked } from "../messages/read-leases.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -79,9 +78,7 @@ export class LeaseRevocation implements Task {
     if (this.#maybeFinish(now)) return;
     for (const id of this.#lagging.length === 0 ? [] : this.#members) {
       if (id === view.self || !this.#removal.hasStored(id) || this.#hasRunOut(id, now)) continue;
-      // The previous release grants no leases.
-      if (!view.speaks(id, PROTOCOL_2)) this.#note(id, 0, now);
-      else if (view.isUsable(id)) outbox.peer(id, request);
+      if (view.isUsable(id)) outbox.peer(id, request);
     }
     this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
   }

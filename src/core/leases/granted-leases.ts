@@ -14,7 +14,6 @@
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
-import { PROTOCOL_2 } from "../messages/protocol.ts";
 import type { LeasePing, LeasePong, RevokeLeases } from "../messages/read-leases.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
@@ -195,8 +194,6 @@ export class GrantedLeases {
       // An evicted member has lost its membership lease, without which it answers no default read.
       if (!(view.isMember(former) || view.hasLeft(former)) || isRefusing(former)) return false;
       if (Number.isFinite(this.#adoptedMs(former))) return false;
-      // The previous release neither holds nor grants leases.
-      if (![former, ...grantors].every((id) => view.speaks(id, PROTOCOL_2))) return false;
       return grantors.every((id) =>
         id === view.self
           ? monoMs < this.#holderOf(former).endsMs

@@ -20,7 +20,6 @@
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { type ClusterView, majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
-import { PROTOCOL_2 } from "../messages/protocol.ts";
 import type { LeasePong } from "../messages/read-leases.ts";
 import type { Ring } from "../ring/ring.ts";
 import { READ_LEASE_MS } from "../shared/failover-timing.ts";
@@ -47,8 +46,6 @@ export interface HeldLeasesParts {
   readonly slots: SlotStates;
   isRefusing(member: MemberId): boolean;
   generationOf(member: MemberId): number | undefined;
-  /** When the latest heartbeat was sent that the member answered. */
-  answeredMs(member: MemberId): number;
 }
 
 export class HeldLeases {
@@ -91,15 +88,10 @@ export class HeldLeases {
 
   /** The age of the oldest lease from any member: this node has all writes that were acknowledged earlier. */
   ageMs({ monoMs }: Now): number {
-    const { view, answeredMs } = this.#parts;
+    const { view } = this.#parts;
     let oldestMs = monoMs;
-    for (const { id } of view.ring?.members ?? []) {
-      if (id === view.self) continue;
-      oldestMs = Math.min(
-        oldestMs,
-        view.speaks(id, PROTOCOL_2) ? this.#grantorOf(id).askedMs : answeredMs(id),
-      );
-    }
+    for (const { id } of view.ring?.members ?? [])
+      if (id !== view.self) oldestMs = Math.min(oldestMs, this.#grantorOf(id).askedMs);
     return monoMs - oldestMs;
   }
 

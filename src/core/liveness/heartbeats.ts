@@ -56,8 +56,8 @@ export function roundOf(members: number, leaseMs: number): Readonly<{ turns: num
 
 /** What heartbeats do for the read lease. */
 export interface LeaseRequests {
-  /** The ring under which a ping to the member asks for a lease; `undefined` for a plain ping. */
-  ringIdFor(member: MemberId): RingId | undefined;
+  /** The ring under which pings ask for a lease. A node without a ring sends plain pings. */
+  ringId(): RingId | undefined;
   areNeeded(nowMs: number): boolean;
 }
 
@@ -402,7 +402,7 @@ export class Heartbeats {
     peer.isWanted = false;
     this.#peers.delete(member);
     this.#peers.set(member, peer);
-    const [ringId, sentMs] = [this.#leases?.ringIdFor(member), now.monoMs];
+    const [ringId, sentMs] = [this.#leases?.ringId(), now.monoMs];
     this.#outbox.heartbeat(
       member,
       ringId === undefined ? { kind: "ping", sentMs } : { kind: "leasePing", sentMs, ringId },

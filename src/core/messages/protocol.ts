@@ -6,50 +6,27 @@
 // RELEASING.md says how to raise the numbers.
 
 import type { Message } from "./message.ts";
-import type { Change } from "./values.ts";
 
-/** The protocol of release 0.11.0. */
-export const PROTOCOL_2 = 2;
+/** The protocol of release 0.12.0. */
+export const PROTOCOL_3 = 3;
 
 /** The lowest and the highest protocol that this build speaks. */
-export const PROTOCOL_MIN = 1;
-export const PROTOCOL_MAX: number = PROTOCOL_2;
+export const PROTOCOL_MIN = 2;
+export const PROTOCOL_MAX: number = PROTOCOL_3;
 
 type Additions = {
   readonly [Kind in Message["kind"]]?: true | ((message: Extract<Message, { kind: Kind }>) => boolean);
 };
 
-/** What {@link PROTOCOL_2} has added: whole kinds, or the messages of a kind that a function picks. */
-const ADDED: Additions = {
-  leasePing: true,
-  leasePong: true,
-  revokeLeases: true,
-  leasesRevoked: true,
-  listeners: ({ of }) => of === "receivers",
-  claim: ({ isRead }) => isRead !== undefined,
-  write: isWriteOfProtocol2,
-  forward: ({ request }) => request.kind === "write" && isWriteOfProtocol2(request),
-};
-
-/** The failure of a write that the previous release lacks. */
-export const WRITE_TOO_NEW = Object.freeze({
-  code: "ERR_UNSUPPORTED",
-  message:
-    "Cannot run rateLimit, ifHigher or ifLower while a node runs release 0.10.0: upgrade all nodes first",
-  elsewhere: false,
-} as const);
-
-export function isWriteOfProtocol2({ change }: { readonly change: Change }): boolean {
-  if (change.type === "edit") return change.operation === "putHigher" || change.operation === "putLower";
-  return change.type === "rateLimit";
-}
+/** What {@link PROTOCOL_3} has added: whole kinds, or the messages of a kind that a function picks. */
+const ADDED: Additions = {};
 
 /**
  * Whether a link of that protocol may carry the message. A link drops any other, because the peer may have
  * been rolled back while the message was queued. To the sender, that is a lost message.
  */
 export function isInProtocol(message: Message, protocol: number): boolean {
-  if (protocol >= PROTOCOL_2) return true;
+  if (protocol >= PROTOCOL_3) return true;
   // The cast is safe: each kind maps to the function for its own messages.
   const added = ADDED[message.kind] as true | ((message: Message) => boolean) | undefined;
   return added === undefined || (added !== true && !added(message));

@@ -25,7 +25,7 @@ export const STALE_NOTICE_ID = 0;
 /** `holdMs` of a `reserve` change: cancels the reservation. */
 export const CANCEL_RESERVATION_MS = 0;
 
-/** `holdMs` of a `reserve` change that no write ends. Release 0.10.0 makes it an ordinary one of 200 ms. */
+/** `holdMs` of a `reserve` change that no write ends. */
 export const READ_RESERVATION_MS = 201;
 
 /** `waitMs` of a `queue` request: removes the waiter from the lock's queue. */

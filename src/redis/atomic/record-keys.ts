@@ -4,7 +4,6 @@
 import { randomUUID } from "node:crypto";
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
-import { PROTOCOL_2 } from "../../core/messages/protocol.ts";
 import type { TransactionItem } from "../../core/messages/values.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { isEvictionExempt } from "../../core/shared/entry-metadata.ts";
@@ -18,7 +17,7 @@ const RECORDS_SHARE_MAX = 0.05;
 const RECORD_NAMES_MAX = 1_000;
 
 export interface RecordPorts {
-  readonly services: Pick<Services, "keyspace" | "store">;
+  readonly services: Pick<Services, "store">;
   readonly view: Pick<KeyView, "asRead">;
 }
 
@@ -46,5 +45,5 @@ function shouldBeBrief({ services, view }: RecordPorts, items: readonly Transact
     if (old?.found && (old.isEvictionExempt || isPersistent(old.expiresAt))) return true;
     return item.value !== undefined && (isEvictionExempt(item) || isPersistent(item.expiresAt));
   };
-  return !items.some(mustBeKept) && services.keyspace.view.allSpeak(PROTOCOL_2);
+  return !items.some(mustBeKept);
 }

@@ -5,9 +5,7 @@
 // A node counts as having no subscribers if it does not answer within `ANSWER_MS_MAX`.
 
 import type { MemberId } from "../../base/ids.ts";
-import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import { LISTENED_MAX } from "../../core/messages/limits.ts";
-import { PROTOCOL_2 } from "../../core/messages/protocol.ts";
 import type { ListenedTo, Listeners, Listening, ShardListeners } from "../../core/messages/redis-server.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { CommandError } from "../protocol/errors.ts";
@@ -19,7 +17,6 @@ const ANSWER_MS_MAX = 500;
 
 export interface ListenerPorts {
   readonly pubSub: PubSub;
-  readonly view: Pick<ClusterView, "speaks">;
   /** Returns the reachable members other than this node. */
   others(): readonly MemberId[];
   /** Sends a message to a member. Returns false if the message cannot be sent. */
@@ -59,12 +56,13 @@ export class PubSubQueries {
 
   /** Counts the subscriptions on the other nodes that a message on the channel would reach. */
   async receiversElsewhere(channel: Uint8Array, isSharded: boolean): Promise<number> {
-    const { others, view } = this.#ports;
-    const asked = others().map((member) => {
-      // Shard channels have no patterns, and a node of the previous release does not count them.
-      const of = !isSharded && view.speaks(member, PROTOCOL_2) ? "receivers" : "names";
-      return this.#ask(member, { kind: kindOf(isSharded), of, names: [channel] });
-    });
+    // Shard channels have no patterns.
+    const query = {
+      kind: kindOf(isSharded),
+      of: isSharded ? "names" : "receivers",
+      names: [channel],
+    } as const;
+    const asked = this.#ports.others().map((member) => this.#ask(member, query));
     return (await Promise.all(asked)).reduce((sum, answer) => sum + (answer?.items[0]?.count ?? 0), 0);
   }
 

@@ -3,13 +3,11 @@
 import { expect, test } from "vitest";
 import type { Cache } from "../../../src/client/cache.ts";
 import type { RateLimitOptions } from "../../../src/client/calls/rate-limit.ts";
-import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
 import { budget } from "../../support/budget.ts";
 import { sleep } from "../virtual/timers.ts";
 import { startScene } from "./client-scene.ts";
 
 const range = (length: number) => Array.from({ length }, (_, index) => index);
-const codeOf = (call: Promise<unknown>) => call.catch(({ code, applied }) => `${code} ${applied}`);
 
 test("rateLimit allows the burst, then one call after retryAfterMs, and forgets a full bucket", async () => {
   const { own } = await startScene();
@@ -97,26 +95,6 @@ test.each(range(budget(6, 2)))(
     expect(left.sort((a, b) => a - b)).toEqual(range(1_000));
   },
 );
-
-test("rateLimit fails at once with ERR_UNSUPPORTED while any node runs the previous release", async () => {
-  const { world, own, wait, msOf } = await startScene({ nodes: 4 });
-  const restart = async (protocol: number) => {
-    world.crash("n2");
-    world.nodes.get("n2")!.protocol = protocol;
-    await wait(200);
-    world.restart("n2");
-    await wait(5_000);
-  };
-  const takeAll = (cache: Cache) =>
-    Promise.all(range(90).map((n) => codeOf(cache.rateLimit(`k${n % 30}`, { limit: 3, per: "1h" }))));
-
-  await restart(PROTOCOL_MIN);
-  expect(new Set(await own(takeAll))).toEqual(new Set(["ERR_UNSUPPORTED no"]));
-  expect(await own((cache) => msOf(() => takeAll(cache)))).toBeLessThan(100);
-
-  await restart(PROTOCOL_MAX);
-  expect(await own(takeAll)).toMatchObject(range(90).map(() => ({ allowed: true })));
-});
 
 test("rateLimit calls on one key share writes when invalidations of other tags lie between them", async () => {
   const { own, msOf } = await startScene();

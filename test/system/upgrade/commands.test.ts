@@ -4,7 +4,6 @@
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { startNode } from "../../../src/index.ts";
 import { httpGet } from "../../../src/local/node-http.ts";
 import { Application, COUNT, FILL, newAddresses, REPL } from "../../support/application.ts";
 import { AUTHORITY, NODE_CERTIFICATE, NODE_KEY } from "../../support/certificates.ts";
@@ -15,32 +14,18 @@ import { commandOf, PREVIOUS, releasedPackage } from "./released.ts";
 const PATIENCE = { timeout: 120_000, interval: 200 };
 const SECRET = "a secret of sixteen bytes";
 
-test("ringhold status gives the verdict of a node of the previous release without sending it the secret", async (context) => {
+test("ringhold status reads a node of the previous release without sending it the secret", async (context) => {
   const [listen = ""] = await newAddresses(1);
   const relay = await recordingRelay(context, listen);
   const env = { RINGHOLD_SECRET: SECRET, RINGHOLD_TIMEOUT: "30s" };
   const flags = ["--listen", listen, "--advertise", relay.address, "--name", "old"];
   new Application(context).start([commandOf(await releasedPackage(PREVIOUS)), "node", ...flags], env);
   await vi.waitFor(async () => expect((await httpGet(listen, "/readyz")).status).toBe(200), PATIENCE);
-  const run = (line: string, url: string) => ringhold([...line.split(" "), "--server", url], { env });
 
-  expect(await run("status --check", relay.address)).toMatchObject({
-    code: 3,
-    stdout: expect.stringMatching(/^UNSAFE/),
-  });
-  expect(await run("ring", relay.address)).toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining("runs 0.10.0"),
-  });
-  const options = { listen: "127.0.0.1:0", join: relay.address, secret: SECRET };
-  await using node = await startNode(options);
-  await using _third = await startNode(options);
-  await vi.waitFor(async () => expect((await run("status --check", node.url)).code).toBe(0), PATIENCE);
+  const result = await ringhold(["status", "--check", "--server", relay.address], { env });
 
-  // The upgraded node's verdict is not enough, so the older one was asked again.
-  expect(relay.sent().match(/GET \/safez/g)?.length).toBeGreaterThan(1);
-  expect(relay.sent()).toContain("GET /status");
-  expect(relay.sent()).not.toMatch(/authorization/i);
+  expect(result).toMatchObject({ code: 3, stdout: expect.stringMatching(/old.*UNSAFE/s) });
+  expect(relay.sent().match(/authorization: \w+/gi)).toEqual(["authorization: Ringhold"]);
 });
 
 test("ringhold ring reads the status of a node of the previous release over TLS", async (context) => {

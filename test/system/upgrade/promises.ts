@@ -70,9 +70,7 @@ export function keepPromises(cache: Cache, name: string, other: string) {
     const own = `${name}/values/${kind}`;
     must(await cache.set(own, VALUES[kind]), `${own} was not set`);
     for (const key of [own, `${other}/values/${kind}`]) {
-      const got = await cache.get(key);
-      // The previous release returns a plain Uint8Array.
-      const held = got instanceof Uint8Array ? Buffer.from(got) : got;
+      const held = await cache.get(key);
       if (held === undefined && unseen.has(key)) continue;
       unseen.delete(key);
       must(isDeepStrictEqual(held, VALUES[kind]), `${key} is ${JSON.stringify(held)?.slice(0, 100)}`);

@@ -13,7 +13,7 @@ import { ROOT } from "../../support/ensure-built.ts";
 import { commandOf, PREVIOUS, REFUSED, releasedPackage } from "./released.ts";
 
 const KEYS = Array.from({ length: 500 }, (_, index) => `key ${index}`);
-const NODE_REFUSAL = /runs Ringhold 0\.9\.0 or older\. Upgrade through 0\.10\.0, or stop all nodes/;
+const NODE_REFUSAL = /runs Ringhold 0\.10\.0 or older\. Upgrade through 0\.11\.0, or stop all nodes/;
 const refusal = (message: RegExp) => ({ code: "ERR_PROTOCOL", message: expect.stringMatching(message) });
 
 const oldPackage = await releasedPackage(REFUSED);
@@ -57,7 +57,7 @@ test("connect and startNode of a release that is too old are told the remedy", a
   await using node = await current.startNode({ listen: "127.0.0.1:0" });
 
   await expect(old.connect(node.url)).rejects.toMatchObject(
-    refusal(/0\.9\.0 or older\. Upgrade its package/),
+    refusal(/0\.10\.0 or older\. Upgrade its package/),
   );
   const joining = old.startNode({ listen: "127.0.0.1:0", join: [node.status().address] });
   await expect(joining).rejects.toMatchObject(refusal(NODE_REFUSAL));
@@ -77,7 +77,7 @@ test.for(["a local cache", "a member"])(
     const refused = app.start(["repl.js"], variables);
     await expect
       .poll(() => refused.output, { timeout: 60_000 })
-      .toMatch(/0\.9\.0 or older.*stop its application/);
+      .toMatch(/0\.10\.0 or older.*stop its application/);
     expect(await worker.run(COUNT)).toBe(200);
     await worker.end("SIGTERM");
     await expect.poll(() => app.hosts(), { timeout: 60_000 }).toEqual([]);

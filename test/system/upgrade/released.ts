@@ -10,8 +10,8 @@ import { build } from "esbuild";
 import { ROOT } from "../../support/ensure-built.ts";
 
 /** The release that this build runs beside, and the one before it, which it refuses. */
-export const PREVIOUS: Release = { version: "0.10.0", commit: "382292f4caab14dbed27f63a5cc83dcb833ba429" };
-export const REFUSED: Release = { version: "0.9.0", commit: "b4c7d314a8e4e8bf835d27d6226b95f91e957a5a" };
+export const PREVIOUS: Release = { version: "0.11.0", commit: "89d6914e15f7a107912f0325b1c2ad2af98d0e04" };
+export const REFUSED: Release = { version: "0.10.0", commit: "382292f4caab14dbed27f63a5cc83dcb833ba429" };
 
 interface Release {
   readonly version: string;

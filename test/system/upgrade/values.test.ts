@@ -21,8 +21,6 @@ const shown = (value: unknown) =>
     breakLength: Number.POSITIVE_INFINITY,
     customInspect: false,
   })
-    // The previous release returns a Buffer as a Uint8Array.
-    .replaceAll(/Buffer(\(\d+\)) \[Uint8Array\]/g, "Uint8Array$1")
     // The stacks of errors.
     .replaceAll(/\n +at .*/g, "");
 
@@ -46,17 +44,10 @@ describe.each([false, true])("With records: %s, the previous release and the cur
         expect(ours).toBeInstanceOf(Error);
         return;
       }
-      // The previous release stored an instance without public fields as an empty object.
-      if (ours instanceof Error && ours.message.includes("without public fields")) return;
       const { format, bytes } = ours as current.EncodedValue;
       compared++;
 
-      // A Buffer within a value is always msgpack's binary type, which the previous release reads too.
-      if (inspect(one, { depth: null }).includes("<Buffer"))
-        expect(shown(released.decodeValue(format, bytes))).toBe(
-          shown(released.decodeValue(theirs.format, theirs.bytes)),
-        );
-      else expect([format, Buffer.compare(bytes, theirs.bytes)]).toEqual([theirs.format, 0]);
+      expect([format, Buffer.compare(bytes, theirs.bytes)]).toEqual([theirs.format, 0]);
       expect(shown(current.decodeValue(format, bytes))).toBe(shown(released.decodeValue(format, bytes)));
     });
 

@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { packValue } from "../../../src/wire/codec.ts";
 import {
-  CAPABILITIES,
   checkHello,
   commonProtocol,
   decodeHandshake,
@@ -49,7 +48,7 @@ const HELLO: Hello = {
 };
 
 function speaking(identity: Identity, protocolMin = 1, protocolMax = 1): Introduction {
-  return { protocolMin, protocolMax, identity, capabilities: CAPABILITIES };
+  return { protocolMin, protocolMax, identity };
 }
 
 describe("decodeHandshake", () => {
@@ -93,11 +92,9 @@ describe("decodeHandshake", () => {
 });
 
 describe("checkHello", () => {
-  test("refuses a peer that lacks the last capability of 0.10.0, and names the remedy", () => {
-    const theirs = { ...speaking({ ...NODE, id: "n2" }), capabilities: CAPABILITIES.slice(0, -1) };
-
-    expect(checkHello(speaking(NODE), theirs, "peer")?.reason).toMatch(
-      /n2.*0\.9\.0 or older.*through 0\.10\.0/,
+  test("refuses a peer whose newest protocol is retired, and names the remedy", () => {
+    expect(checkHello(speaking(NODE, 2, 3), speaking(OTHER, 1, 1), "peer")?.reason).toMatch(
+      /n2.*0\.10\.0 or older.*through 0\.11\.0/,
     );
   });
 
@@ -165,7 +162,7 @@ describe("checkHello", () => {
     [2, 5, 1, 3, 3],
     [1, 9, 4, 4, 4],
     [1, 1, 2, 2, undefined],
-    [3, 4, 1, 2, undefined],
+    [1, 2, 3, 4, undefined],
   ])("finds the newest common protocol of %i to %i and %i to %i", (min, max, otherMin, otherMax, common) => {
     const mine = speaking(NODE, min, max);
     const theirs = speaking(OTHER, otherMin, otherMax);

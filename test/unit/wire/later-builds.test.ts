@@ -9,10 +9,8 @@ import type { Message } from "../../../src/core/messages/message.ts";
 import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, unpackValue } from "../../../src/wire/codec.ts";
 import { columnsOf } from "../../../src/wire/columnar-messages.ts";
 import {
-  CAPABILITIES,
   decodeHandshake,
   decodeWelcome,
-  encodeHandshake,
   encodeWelcome,
   type Identity,
   ringIdentity,
@@ -172,11 +170,10 @@ describe("A handshake of a later build", () => {
     });
   });
 
-  test("keeps the capabilities for which the list of its hello has no room", () => {
-    const terms = { type: "hello", protocolMin: 1, protocolMax: 1, isSecured: false, nonce } as const;
-    const hello = { ...terms, capabilities: CAPABILITIES, identity: node };
+  test("has the capabilities that the previous release appends to its hello", () => {
+    const hello = [0, [1, 2, ["direct"], false, nonce, identity, "", null, ["is-warm"]]];
 
-    expect(decodeHandshake(encodeHandshake(hello))).toEqual(hello);
+    expect(decodeHandshake(packValue(hello))).toMatchObject({ capabilities: ["direct", "is-warm"] });
   });
 
   test("decodes when its answer has additional fields", () => {

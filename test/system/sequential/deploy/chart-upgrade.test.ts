@@ -12,7 +12,7 @@ const PROGRAMS = ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl"
 const HAS_PROGRAMS = (await Promise.all(PROGRAMS.map((name) => hasProgram(name, ["--help"])))).every(Boolean);
 const CHART = "cluster/deploy/chart";
 /** The commits of the last chart that lists an overridden variable twice, and of the previous release. */
-const RELEASES = { "0.7.0": "7cc8f319", "0.10.0": "382292f4" };
+const RELEASES = { "0.7.0": "7cc8f319", "0.11.0": "89d6914e" };
 const OVERRIDES = {
   RINGHOLD_JOIN: "seeds:7400",
   RINGHOLD_DATA: "/data/own",
@@ -54,9 +54,9 @@ describe.runIf(HAS_PROGRAMS)("helm upgrade", () => {
   }
 
   test.for([
-    ["0.10.0", "helm3", "helm3"],
-    ["0.10.0", "helm3", "helm"],
-    ["0.10.0", "helm", "helm"],
+    ["0.11.0", "helm3", "helm3"],
+    ["0.11.0", "helm3", "helm"],
+    ["0.11.0", "helm", "helm"],
   ] as const)("keeps the overrides of chart %s, from %s to %s", async ([release, installer, helm]) => {
     const name = await install(installer, release);
 

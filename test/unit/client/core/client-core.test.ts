@@ -1224,20 +1224,14 @@ describe("ClientCore with one address to ask", () => {
     expect(node!.requests.at(-1)?.request.kind).toBe("release");
   });
 
-  test.each([
-    [1, undefined],
-    [2, true],
-  ])("ClientCore sends a node of protocol %i a claim whose isRead is %s", (protocol, isRead) => {
+  test("ClientCore sends the isRead of a claim to the node", () => {
     const harness = Harness.connected();
-    harness.protocol = protocol;
-    for (const node of harness.nodes) harness.disconnect(node);
-    harness.advance(5_000);
 
     harness.call({ kind: "claim", key: "k", isEarly: false, waitMs: 0, isRead: true });
     harness.advance(10);
 
     expect(harness.requestsOf("k").map(({ request }) => request.kind === "claim" && request.isRead)).toEqual([
-      isRead,
+      true,
     ]);
   });
 

@@ -20,7 +20,7 @@ function holding(members = ["a", "b", "c"]) {
   const { view, slots, ring, usable } = makeFixture(hashes, members);
   const refusing = new Set<MemberId>();
   const leases = new HeldLeases({
-    ...{ view, slots, generationOf: () => 1, answeredMs: () => 0 },
+    ...{ view, slots, generationOf: () => 1 },
     isRefusing: (member) => refusing.has(member),
   });
   const grant = (from: string, sentMs: number, over: Partial<LeasePong> = {}, arrivedMs = sentMs): void => {

@@ -7,12 +7,11 @@ import { newRecordKey, type RecordPorts } from "../../../../src/redis/atomic/rec
 const VALUE = { value: Buffer.from("v"), format: 1, expiresAt: 0 } as const;
 const EXPIRING = { ...VALUE, expiresAt: 9 };
 const PINNED = withAttributes(VALUE, { ...NO_ATTRIBUTES, isPinned: true });
-const BUSY_NODE = { transactionBytes: 6, eviction: "all", isUpgraded: true, old: VALUE, write: VALUE };
+const BUSY_NODE = { transactionBytes: 6, eviction: "all", old: VALUE, write: VALUE };
 
 test.each([
   [10, "records take over a twentieth of the memory", {}],
   [120, "they take less", { transactionBytes: 5 }],
-  [120, "a member runs the previous release", { isUpgraded: false }],
   [120, "a key is pinned or a lock", { old: { ...VALUE, isEvictionExempt: true } }],
   [120, "a key becomes pinned", { write: PINNED }],
   [120, "an old value has no TTL with eviction volatile", { eviction: "volatile", write: EXPIRING }],
@@ -23,10 +22,9 @@ test.each([
     { eviction: "volatile", old: EXPIRING, write: EXPIRING },
   ],
 ])("newRecordKey names a record of %i seconds when %s", (seconds, _, differences) => {
-  const { transactionBytes, eviction, isUpgraded, old, write } = { ...BUSY_NODE, ...differences };
+  const { transactionBytes, eviction, old, write } = { ...BUSY_NODE, ...differences };
   const services = {
     store: () => ({ eviction, unevictableUsage: () => ({ transactionBytes, bytesMax: 100 }) }),
-    keyspace: { view: { allSpeak: () => isUpgraded } },
   };
   const ports = { services, view: { asRead: () => ({ found: true, ...old }) } } as unknown as RecordPorts;
 
