@@ -1,7 +1,6 @@
 // Adapts the embedding program's logger. Loggers differ in the order of their arguments and in their levels.
 
 import type { NodeLogger } from "./logger.ts";
-import { findWinstonOrder } from "./winston-order.ts";
 
 /** The members by which the loggers are told apart. */
 interface KnownLogger {
@@ -18,20 +17,17 @@ const BUNYAN_DEBUG = 20;
 export function adaptLogger(logger: NodeLogger & KnownLogger): NodeLogger {
   const isWinston = logger.transports !== undefined;
   const losesErrors = isWinston || typeof logger.level === "function";
-  const log = (level: keyof NodeLogger): NodeLogger["info"] => {
-    let isTextFirst = isWinston ? undefined : logger === console;
-    return (given, text) => {
+  const isTextFirst = isWinston || logger === console;
+  const log =
+    (level: keyof NodeLogger): NodeLogger["info"] =>
+    (given, text) => {
       const facts = losesErrors ? withPlainError(given) : given;
-      const call = (textFirst: boolean): void =>
-        Reflect.apply(logger[level], logger, textFirst ? [text, facts] : [facts, text]);
       try {
-        if (isTextFirst !== undefined) call(isTextFirst);
-        else isTextFirst = findWinstonOrder(logger, call, text);
+        Reflect.apply(logger[level], logger, isTextFirst ? [text, facts] : [facts, text]);
       } catch {
         // The logger itself failed, so the error cannot be reported.
       }
     };
-  };
   return { error: log("error"), warn: log("warn"), info: log("info"), debug: log("debug") };
 }
 
