@@ -1,14 +1,12 @@
 // Apollo Server cache adapter, for full responses, persisted queries and data source results.
 
 import type { Cache } from "../index.ts";
-import { creationSite } from "./internal/creation-site.ts";
-import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { refuseOptions } from "./internal/known-options.ts";
 import { libraryTtl, SECONDS } from "./internal/ttl.ts";
 
 export interface ApolloCacheOptions {
-  /** Key prefix. Only one `ApolloCache` of a cache may omit it. @default "apollo:" */
+  /** Key prefix. Caches with the same prefix share their entries. @default "apollo:" */
   readonly prefix?: string | undefined;
 }
 
@@ -17,21 +15,16 @@ export interface ApolloCacheOptions {
  *
  * @example
  * ```ts
- * const server = new ApolloServer({ typeDefs, resolvers, cache: new ApolloCache(cache) });
+ * new ApolloServer({ typeDefs, resolvers, cache: new ApolloCache(cache, { prefix: "apollo:shop:" }) });
  * ```
  */
 export class ApolloCache {
   readonly #values: LibraryStore;
 
   /** @throws {CacheError} ERR_INVALID_OPTION */
-  constructor(cache: Cache, { prefix, ...others }: ApolloCacheOptions = {}) {
+  constructor(cache: Cache, { prefix = "apollo:", ...others }: ApolloCacheOptions = {}) {
     refuseOptions("ApolloCache", others);
-    if (prefix === undefined)
-      claimDefaultPrefix(cache, creationSite(ApolloCache), {
-        adapter: "ApolloCache",
-        advice: "set its prefix",
-      });
-    this.#values = new LibraryStore(cache.view(prefix ?? "apollo:"));
+    this.#values = new LibraryStore(cache.view(prefix));
   }
 
   get(key: string): Promise<string | undefined> {

@@ -1,8 +1,6 @@
 // Ringhold driver for bentocache's L2 layer, the cache that all instances of an application share.
 
 import type { Cache } from "../index.ts";
-import { creationSite } from "./internal/creation-site.ts";
-import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { refuseOptions } from "./internal/known-options.ts";
 import { libraryTtl, MILLISECONDS } from "./internal/ttl.ts";
@@ -23,22 +21,18 @@ export interface RingholdDriverOptions {
  * ```ts
  * const bento = new BentoCache({
  *   default: "shared",
- *   stores: { shared: bentostore().useL2Layer(ringholdDriver({ cache })) },
+ *   stores: { shared: bentostore().useL2Layer(ringholdDriver({ cache, prefix: "shop" })) },
  * });
  * ```
  */
 export function ringholdDriver(options: RingholdDriverOptions) {
-  const { cache: _, prefix: ownPrefix, ...others } = options;
+  const { cache: _, prefix: __, ...others } = options;
   refuseOptions("The bentocache driver", others);
-  const site = creationSite(ringholdDriver);
   return {
     options,
     /** bentocache calls this with the `options` above, and a default `prefix`. */
-    factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver => {
-      if (ownPrefix === undefined && prefix === "bentocache")
-        claimDefaultPrefix(cache, site, { adapter: "bentocache driver", advice: "set its prefix" });
-      return new RingholdDriver(cache, prefix.replace(/:+$/, ""));
-    },
+    factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver =>
+      new RingholdDriver(cache, prefix.replace(/:+$/, "")),
   };
 }
 

@@ -12,9 +12,6 @@
 import { EventEmitter } from "node:events";
 import { CacheError } from "../base/errors.ts";
 import type { Cache } from "../index.ts";
-import { type CreationSite, creationSite } from "./internal/creation-site.ts";
-import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
-import { rethrowingReporter } from "./internal/failure-reporter.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { KeyForms } from "./internal/keyv-key-forms.ts";
 import { isView } from "./internal/long-key-hashing.ts";
@@ -34,7 +31,7 @@ export interface KeyvRingholdEntry {
 
 /**
  * A store for `new Keyv({ store })`. It takes a cache, or a `cache.view(prefix)` to use only keys with that
- * prefix. Each Keyv instance needs its own store, and all but one of a cache need a namespace.
+ * prefix. Each Keyv instance needs its own store, and those with the same namespace share their entries.
  *
  * @example
  * ```ts
@@ -45,18 +42,16 @@ export interface KeyvRingholdEntry {
 export class KeyvRinghold extends EventEmitter {
   /** Poses as a Redis store, because Keyv 5 enables `iterator` only for store types that it knows. */
   readonly opts = { dialect: "redis", url: "" };
-  readonly #cache: Cache;
   readonly #store: LibraryStore;
   readonly #isView: boolean;
   readonly #forms = new KeyForms();
-  /** Until the first call has checked that no other store has the same keys. */
-  #site: CreationSite | undefined = creationSite(KeyvRinghold);
+  /** How many `error` listeners the store had when its Keyv last took it or set the namespace. */
+  #listenerCount: number | undefined;
   #namespace: string | undefined;
   #isKeyv6 = false;
 
   constructor(cache: Cache) {
     super();
-    this.#cache = cache;
     this.#store = new LibraryStore(cache);
     this.#isView = isView(cache);
   }
@@ -67,14 +62,15 @@ export class KeyvRinghold extends EventEmitter {
   }
 
   set namespace(namespace: string | undefined) {
-    // Each Keyv passes on the errors of its store, with a listener that it adds before its namespace.
-    const users = this.listeners("error").filter((listener) => String(listener).includes("this.emit("));
-    if (users.length > 1 && namespace !== this.#namespace)
+    // Each Keyv adds an `error` listener before it assigns its namespace. One that changes its own adds none.
+    const count = this.listenerCount("error");
+    if (namespace !== this.#namespace && count > (this.#listenerCount ?? count))
       throw new CacheError(
         "ERR_INVALID_OPTION",
         `Cannot use one KeyvRinghold for the namespaces ${this.#namespace} and ${namespace}: create one for each Keyv`,
       );
     this.#namespace = namespace;
+    this.#listenerCount = count;
   }
 
   /**
@@ -83,6 +79,8 @@ export class KeyvRinghold extends EventEmitter {
    */
   get capabilities(): undefined {
     this.#isKeyv6 = true;
+    // Keyv 6 adds its listener next, and may assign no namespace.
+    this.#listenerCount ??= this.listenerCount("error") + 1;
     return undefined;
   }
 
@@ -151,19 +149,7 @@ export class KeyvRinghold extends EventEmitter {
     // Keyv 6 has no default namespace. Use that of Keyv 5, so that `clear()` works. A view needs none,
     // because `clear()` affects only the keys under the view's own prefix.
     const namespace = this.#namespace || (this.#isKeyv6 && !this.#isView ? NAMESPACE_DEFAULT : "");
-    // The constructor cannot check, because Keyv assigns the namespace later.
-    if (this.#site !== undefined && [NAMESPACE_DEFAULT, ""].includes(namespace)) this.#claim(this.#site);
-    this.#site = undefined;
     return namespace && `${namespace}:`;
-  }
-
-  #claim(site: CreationSite): void {
-    try {
-      claimDefaultPrefix(this.#cache, site, { adapter: "Keyv", advice: "give it a namespace, or a view" });
-    } catch (error) {
-      // Keyv 5 turns the error of a read into a miss.
-      rethrowingReporter(this.#cache)(error);
-    }
   }
 
   #fullKey(key: string, isSet = false): string {

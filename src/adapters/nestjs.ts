@@ -28,7 +28,7 @@ export interface ThrottlerRecord {
  *
  * @example
  * ```ts
- * const storage = new RingholdThrottlerStorage(cache);
+ * const storage = new RingholdThrottlerStorage(cache, { prefix: "shop:throttler:" });
  * ThrottlerModule.forRoot({ throttlers: [{ ttl: 60_000, limit: 100 }], storage });
  * ```
  */

@@ -1,12 +1,11 @@
 // Rate limiter stores for express-rate-limit, @fastify/rate-limit and rate-limiter-flexible. Each store
 // counts calls in a fixed window that starts with the first call, and reports when that window ends.
+// Limiters with the same prefix share their counters. One without a prefix is named by its window and limit.
 //
 // Increments are idempotent: a call is counted exactly once, even if it is retried after a node failure.
 
 import { CacheError } from "../base/errors.ts";
 import type { Cache } from "../index.ts";
-import { creationSite } from "./internal/creation-site.ts";
-import { countingNumber, type LimiterSite, limiterNumber } from "./internal/default-prefixes.ts";
 import { failureReporter, rethrowingReporter } from "./internal/failure-reporter.ts";
 import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
 import type { Window } from "./internal/flood-guard.ts";
@@ -22,8 +21,8 @@ const NO_LIMIT = Number.POSITIVE_INFINITY;
 export interface RateLimitStoreOptions {
   readonly cache: Cache;
   /**
-   * Key prefix. Limiters with the same prefix and window share their counters.
-   * @default "rl:", followed by the limiter's window, limit and number
+   * Key prefix. Limiters with the same prefix share their counters, so they need the same window.
+   * @default "rl:", followed by the limiter's window and limit
    */
   readonly prefix?: string | undefined;
 }
@@ -47,7 +46,8 @@ export interface RateLimitInfo {
  *
  * @example
  * ```ts
- * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: new RateLimitStore({ cache }) }));
+ * const store = new RateLimitStore({ cache, prefix: "rl:api:" });
+ * app.use(rateLimit({ windowMs: 60_000, limit: 100, store }));
  * ```
  */
 export class RateLimitStore {
@@ -58,10 +58,8 @@ export class RateLimitStore {
   readonly #report = failureReporter("A rate limiter cannot take a request back");
   #prefix: string;
   #counters: Counters;
-  /** Set until a limiter without a prefix counts for the first time. */
-  #unnamed: OwnPrefix | undefined;
-  /** The limiter that has called `init`. */
-  #owner: string | undefined;
+  /** The window and limit of the limiter that has called `init`. */
+  #rule: string | undefined;
   #refusal: CacheError | undefined;
   #windowMs = 60_000;
   #limit = NO_LIMIT;
@@ -79,14 +77,11 @@ export class RateLimitStore {
     return this.#prefix;
   }
 
-  /** @throws {CacheError} ERR_INVALID_OPTION when another limiter has this store */
+  /** @throws {CacheError} ERR_INVALID_OPTION when a limiter with another window or limit has this store */
   init({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }: ExpressLimitOptions): void {
-    const given = this.#givenPrefix;
-    // With a prefix, the window identifies a limiter.
-    const created = creationSite(this.init);
-    const site = given === undefined ? created : { ...created, place: `${windowMs}`, id: `${windowMs}` };
-    this.#owner ??= site.id;
-    if (this.#owner !== site.id) {
+    const rule = ruleName(windowMs, limit);
+    this.#rule ??= rule;
+    if (this.#rule !== rule) {
       const message = "Cannot use one RateLimitStore for two rate limiters: create one for each";
       this.#refusal = new CacheError("ERR_INVALID_OPTION", message);
       rethrowingReporter(this.#cache)(this.#refusal);
@@ -95,13 +90,8 @@ export class RateLimitStore {
     // express-slow-down passes a limit of 0, and computes its delay from the exact count.
     this.#limit = typeof limit === "number" && limit > 0 && !mayFall ? limit : NO_LIMIT;
     this.#windowMs = windowMs;
-    if (given === undefined) {
-      this.#unnamed = ownPrefix(this.#cache, EXPRESS_PREFIX, { site, windowMs, limit });
-      this.#use(`${this.#unnamed.initial}:`);
-    } else {
-      const isFirst = limiterNumber(this.#cache, { ...site, prefix: given }) === 0;
-      this.#use(isFirst ? given : `${given}${windowMs}ms:`);
-    }
+    this.#prefix = this.#givenPrefix ?? `${EXPRESS_PREFIX}${rule}:`;
+    this.#counters = new Counters(this.#cache.view(this.#prefix));
   }
 
   async get(key: string): Promise<RateLimitInfo | undefined> {
@@ -112,8 +102,6 @@ export class RateLimitStore {
   async increment(key: string): Promise<RateLimitInfo> {
     // express-rate-limit 8 only logs an error of `init`.
     if (this.#refusal !== undefined) throw this.#refusal;
-    if (this.#unnamed !== undefined) this.#use(`${this.#unnamed.counting()}:`);
-    this.#unnamed = undefined;
     return infoOf(await this.#counters.hit(key, { limit: this.#limit, windowMs: this.#windowMs }));
   }
 
@@ -130,35 +118,11 @@ export class RateLimitStore {
     await new LibraryStore(this.#cache, this.prefix).clear();
     this.#counters.forgetFloods();
   }
-
-  #use(prefix: string): void {
-    this.#prefix = prefix;
-    this.#counters = new Counters(this.#cache.view(prefix));
-  }
 }
 
-interface UnnamedLimiter {
-  readonly site: LimiterSite;
-  readonly windowMs: unknown;
-  readonly limit: unknown;
-}
-
-/** The prefix of a limiter that was given none. It has no trailing colon. */
-interface OwnPrefix {
-  readonly initial: string;
-  /** Returns the final prefix. Call it when the limiter counts. */
-  counting(): string;
-}
-
-function ownPrefix(cache: Cache, start: string, { site, windowMs, limit }: UnnamedLimiter): OwnPrefix {
-  const settings = [windowMs, limit].map((one) => (typeof one === "function" ? "dynamic" : one));
-  const prefix = `${start}${settings.join(":")}:`;
-  const limiter = { ...site, prefix };
-  let final: string | undefined;
-  return {
-    initial: prefix + limiterNumber(cache, limiter),
-    counting: () => (final ??= prefix + countingNumber(cache, limiter)),
-  };
+/** Names a limiter by its window and limit. The final 0 is part of the stored keys' format. */
+function ruleName(windowMs: unknown, limit: unknown): string {
+  return [windowMs, limit, 0].map((one) => (typeof one === "function" ? "dynamic" : one)).join(":");
 }
 
 function infoOf({ count, endsAt }: Window): RateLimitInfo {
@@ -169,7 +133,7 @@ export interface FastifyStoreOptions {
   /**
    * Key prefix. Each application that shares a cluster needs its own. Use this instead of the `nameSpace`
    * option of @fastify/rate-limit, which has no effect on a custom store.
-   * @default "fastify-rate-limit-", followed by the limiter's window, limit and number
+   * @default "fastify-rate-limit-", followed by the limiter's window and limit
    */
   readonly prefix?: string | undefined;
 }
@@ -192,7 +156,8 @@ type CountCallback = (error: Error | null, result?: { current: number; ttl: numb
  *
  * @example
  * ```ts
- * await app.register(rateLimit, { max: 100, timeWindow: "1 minute", store: fastifyStore(cache) });
+ * const store = fastifyStore(cache, { prefix: "rl:shop:" });
+ * await app.register(rateLimit, { max: 100, timeWindow: "1 minute", store });
  * ```
  */
 export function fastifyStore(
@@ -202,18 +167,10 @@ export function fastifyStore(
   options: FastifyLimitOptions,
 ) => FastifyStore {
   refuseOptions("fastifyStore", others);
-  const site = creationSite(fastifyStore);
-  let registrations = 0;
   return class extends FastifyStore {
     constructor(options: FastifyLimitOptions) {
-      const number = registrations++;
-      const limiter = {
-        site: { ...site, place: `${site.place}#${number}`, id: `${site.id}#${number}` },
-        windowMs: options.timeWindow,
-        limit: options.max,
-      };
-      const start = prefix ?? options.nameSpace ?? `${ownPrefix(cache, FASTIFY_PREFIX, limiter).initial}:`;
-      super(cache, options, () => start);
+      const { nameSpace, timeWindow, max } = options;
+      super(cache, options, prefix ?? nameSpace ?? `${FASTIFY_PREFIX}${ruleName(timeWindow, max)}:`);
     }
   };
 }
@@ -222,9 +179,9 @@ class FastifyStore {
   readonly #cache: Cache;
   readonly #counters: Counters;
   readonly #options: FastifyLimitOptions;
-  readonly #prefix: () => string;
+  readonly #prefix: string;
 
-  constructor(cache: Cache, options: FastifyLimitOptions, prefix: () => string) {
+  constructor(cache: Cache, options: FastifyLimitOptions, prefix: string) {
     this.#cache = cache;
     this.#counters = new Counters(cache);
     this.#options = options;
@@ -233,29 +190,27 @@ class FastifyStore {
 
   /** Counts one call. @fastify/rate-limit 10 passes the last two arguments, though its types omit them. */
   incr(key: string, done: CountCallback, timeWindow = 60_000, max = 1000): void {
-    this.#count(this.#prefix() + key, timeWindow, max).then((result) => done(null, result), done);
+    this.#count(this.#prefix + key, timeWindow, max).then((result) => done(null, result), done);
   }
 
   /** Reports the current count without incrementing it. */
   read(key: string, done: CountCallback): void {
-    report(this.#counters.read(this.#prefix() + key), done);
+    report(this.#counters.read(this.#prefix + key), done);
   }
 
   /** Subtracts one call from the client's count. Used by @fastify/rate-limit's `refund: true` option. */
   decr(key: string, done: CountCallback, timeWindow: number): void {
-    report(this.#counters.refund(this.#prefix() + key, timeWindow), done);
+    report(this.#counters.refund(this.#prefix + key, timeWindow), done);
   }
 
   /** Returns one route's store. `route` is an `object`, as @fastify/rate-limit declares the wrong type. */
   child(route: object): FastifyStore {
     const options: FastifyLimitOptions = route;
     const { method, url } = options.routeInfo ?? {};
-    if (url !== undefined)
-      return new FastifyStore(this.#cache, options, () => `${this.#prefix()}${String(method)}${url}-`);
     // The limiters of `fastify.rateLimit(options)` and `createRateLimit(options)` have no route.
-    const limiter = { site: creationSite(this.child), windowMs: options.timeWindow, limit: options.max };
-    const { counting } = ownPrefix(this.#cache, this.#prefix(), limiter);
-    return new FastifyStore(this.#cache, options, () => `${counting()}:`);
+    const name =
+      url === undefined ? `${ruleName(options.timeWindow, options.max)}:` : `${String(method)}${url}-`;
+    return new FastifyStore(this.#cache, options, this.#prefix + name);
   }
 
   async #count(key: string, timeWindow: number, max: number): Promise<{ current: number; ttl: number }> {
@@ -299,7 +254,7 @@ export interface FlexibleLibrary<Options, Limiter> {
 /** The base class of rate-limiter-flexible's stores. */
 type StoreBase = new (
   options: object,
-) => { readonly points: number; readonly duration: number; keyPrefix: string; getKey(key: unknown): string };
+) => { readonly points: number; readonly duration: number; keyPrefix: string };
 
 /**
  * Returns a rate-limiter-flexible limiter class that counts in Ringhold. The class takes the same options as
@@ -309,7 +264,7 @@ type StoreBase = new (
  * ```ts
  * import * as flexible from "rate-limiter-flexible";
  * const RateLimiterRinghold = flexibleLimiter(flexible);
- * const limiter = new RateLimiterRinghold({ storeClient: cache, points: 5, duration: 1 });
+ * const limiter = new RateLimiterRinghold({ storeClient: cache, keyPrefix: "login", points: 5, duration: 1 });
  * ```
  */
 export function flexibleLimiter<Options extends { readonly storeClient: unknown }, Limiter>(
@@ -321,24 +276,12 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
   const Store = Object.getPrototypeOf(library.RateLimiterRedis) as StoreBase;
   class RateLimiterRinghold extends Store {
     readonly #counters: Counters;
-    readonly #unnamed: OwnPrefix | undefined;
 
     constructor(options: Options) {
       super(options);
-      const cache = options.storeClient as Cache;
-      this.#counters = new Counters(cache);
-      if ("keyPrefix" in options && options.keyPrefix !== undefined) return;
-      this.#unnamed = ownPrefix(cache, FLEXIBLE_PREFIX, {
-        site: creationSite(RateLimiterRinghold),
-        windowMs: this.duration * 1000,
-        limit: this.points,
-      });
-      this.keyPrefix = this.#unnamed.initial;
-    }
-
-    override getKey(key: unknown): string {
-      if (this.keyPrefix === this.#unnamed?.initial) this.keyPrefix = this.#unnamed.counting();
-      return super.getKey(key);
+      this.#counters = new Counters(options.storeClient as Cache);
+      if (!("keyPrefix" in options) || options.keyPrefix === undefined)
+        this.keyPrefix = FLEXIBLE_PREFIX + ruleName(this.duration * 1000, this.points);
     }
 
     _getRateLimiterRes(_key: string, changed: number | string, window: Window): object {

@@ -3,8 +3,6 @@
 
 import { type Cache, type CreateCacheOptions, connect, createCache, type Ttl } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
-import { creationSite } from "./internal/creation-site.ts";
-import { claimDefaultPrefix } from "./internal/default-prefixes.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { refuseOptions } from "./internal/known-options.ts";
 import { libraryTtl, SECONDS } from "./internal/ttl.ts";
@@ -54,11 +52,6 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
     ...others
   }: RingholdDriverOptions & { readonly driver?: unknown } = options;
   refuseOptions("The unstorage driver", others);
-  if (ready !== undefined && base === "")
-    claimDefaultPrefix(ready, creationSite(ringholdDriver), {
-      adapter: "unstorage driver",
-      advice: "set its base",
-    });
   if (ready === undefined && url === undefined && base === "")
     throw new TypeError(
       "The ringhold driver needs either the `cache` or the `url` option, or a `base` to use createCache",

@@ -16,7 +16,7 @@ const cache = await createCache({ timeout: Number(CACHE_TIMEOUT_MS) });
 const app = express();
 
 const sessions = session({
-  store: new RingholdStore({ cache, pinned: true }),
+  store: new RingholdStore({ cache, prefix: "sess:", pinned: true }),
   secret: SESSION_SECRET,
   resave: false,
   saveUninitialized: false,

@@ -3,4 +3,4 @@
 import { createCache } from "ringhold";
 import { componentCacheHandler } from "ringhold/next";
 
-export default componentCacheHandler(createCache());
+export default componentCacheHandler(createCache(), { prefix: "next:" });

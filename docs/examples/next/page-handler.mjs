@@ -3,4 +3,4 @@
 import { createCache } from "ringhold";
 import { pageCacheHandler } from "ringhold/next";
 
-export default pageCacheHandler(createCache());
+export default pageCacheHandler(createCache(), { prefix: "next:" });

@@ -79,7 +79,8 @@ export class LibraryStore {
   ): Promise<boolean> {
     const { ifVersion, ifPresent } = condition;
     const { key, value, ttl } = this.#storedForm(entry);
-    if (hasPassed(ttl)) return this.#cache.delete(key, { ifVersion }).catch(this.#fail);
+    if (hasPassed(ttl))
+      return this.#cache.delete(key, ifVersion === undefined ? {} : { ifVersion }).catch(this.#fail);
     const unpin = async (error: unknown): Promise<boolean> => {
       if (!isFull(error)) throw error;
       if (ifPresent || ifVersion !== undefined)

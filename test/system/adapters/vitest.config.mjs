@@ -7,8 +7,8 @@ const PREVIOUS = join(import.meta.dirname, "previous");
 
 /** The specs of libraries that have a previous major version. */
 const WITH_PREVIOUS = [
-  ...["apollo", "default-prefixes", "express-session", "keyv", "keyv-suite"],
-  ...["manual", "next", "opentelemetry", "rate-limit", "unstorage"],
+  ...["apollo", "express-session", "keyv", "keyv-suite"],
+  ...["manual", "next", "opentelemetry", "prefixes", "rate-limit", "unstorage"],
 ].map((name) => `${name}.spec.mjs`);
 
 /** Resolves packages in previous/ first, and then in this folder. */
