@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import { isShortenedKey, SHORTENED_LENGTH_MIN, shortenedKey } from "../base/keys/redis-key-encoding.ts";
 import { type Change, type Entry, VALUE_FORMAT } from "../core/messages/values.ts";
-import { hasMetadata, longKeyOf, withMetadata } from "../core/shared/entry-metadata.ts";
+import { appendixOf, hasMetadata, withMetadata } from "../core/shared/entry-metadata.ts";
 import { KEY_BYTES_MAX } from "../wire/limits.ts";
 
 /** The longest key that a Redis client may use. It must fit in an entry's metadata (under 64 KiB). */
@@ -34,7 +34,7 @@ export function storedKeyOf(qualified: string): string {
  */
 export function longKeyIn(stored: string, { format, value }: Value): string | undefined {
   if (!hasMetadata(format, value)) return undefined;
-  const qualified = Buffer.from(longKeyOf(value)).toString();
+  const qualified = Buffer.from(appendixOf(value)).toString();
   return storedKeyOf(qualified) === stored ? qualified : undefined;
 }
 

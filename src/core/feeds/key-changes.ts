@@ -27,10 +27,10 @@ import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
 import { isCommittedWrite, isSettledFrom, readPrepared } from "../replica/write-intents.ts";
 import {
+  appendixOf,
   bareValue,
   hasMetadata,
   isNegativeOrPlaceholder,
-  longKeyOf,
   withMetadata,
 } from "../shared/entry-metadata.ts";
 import { isExpired, isPrepared } from "../store/entry.ts";
@@ -136,7 +136,7 @@ function itemOf(
       staleMs: 0,
       loadMs: 0,
       tags: [],
-      longKey: longKeyOf(content.value),
+      longKey: appendixOf(content.value),
     });
   return { type, key, version, format, payload };
 }
