@@ -4,6 +4,7 @@
 // A `put` does not say which miss it follows. So the misses of a key that overlap form one load, which begins
 // with the first of them and stores the rows of the last `put`.
 
+import { randomUUID } from "node:crypto";
 import type { CachedQueries, Rows } from "./drizzle-queries.ts";
 
 interface Load {
@@ -17,6 +18,8 @@ interface Load {
 
 export class ManualQueries {
   readonly #queries: CachedQueries;
+  /** The keys say nothing of their database, so no other query cache may read these rows. */
+  readonly #name = randomUUID();
   readonly #loads = new Map<string, Load>();
 
   constructor(queries: CachedQueries) {
@@ -24,7 +27,7 @@ export class ManualQueries {
   }
 
   async get(key: string): Promise<unknown[] | undefined> {
-    const found = await this.#queries.find(key);
+    const found = await this.#queries.find(this.#name + key);
     if (found !== undefined) return found as unknown[];
     const earlier = this.#loads.get(key);
     const load = earlier ?? this.#begin(key);
@@ -52,7 +55,7 @@ export class ManualQueries {
         onBegun(undefined);
       });
     this.#loads.set(key, load);
-    void this.#queries.findOrStore(key, run).then((rows) => {
+    void this.#queries.findOrStore(this.#name + key, run).then((rows) => {
       if (load.end === undefined) this.#loads.delete(key);
       onBegun(rows);
     });

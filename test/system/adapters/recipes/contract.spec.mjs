@@ -6,10 +6,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { drizzle } from "drizzle-orm/libsql";
 import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
-import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { connect, startNode } from "ringhold";
-import { queryCache } from "ringhold/drizzle";
+import { queryCache, trackWrites } from "ringhold/drizzle";
 import { RingholdStore } from "ringhold/express-session";
 import { RateLimitStore } from "ringhold/rate-limit";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
@@ -88,8 +88,8 @@ const USERS = sqliteTable("users", { id: integer() });
 /** Returns a Drizzle database, and a cached query whose result is how many have reached the database. */
 function countedSelect(cache, options) {
   let count = 0;
-  const query = async (sql) => ({ rows: sql.startsWith("select") ? [[++count]] : [] });
-  const db = drizzle(query, { cache: queryCache(cache, options) });
+  const execute = async ({ sql }) => ({ rows: sql.startsWith("select") ? [[++count]] : [] });
+  const db = trackWrites(drizzle({ client: { execute }, cache: queryCache(cache, options) }));
   return { db, select: async () => (await db.select().from(USERS).$withCache())[0].id };
 }
 

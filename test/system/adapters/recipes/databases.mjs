@@ -3,7 +3,7 @@
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chownSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { chownSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -12,6 +12,7 @@ const POSTGRES = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : [])
   .map((version) => join(VERSIONS, version, "bin/postgres"))
   .findLast(existsSync);
 const MARIADB = "/usr/sbin/mariadbd";
+const SYSTEM_TABLES = ["mysql", "mariadb"].map((name) => `/usr/share/${name}/${name}_system_tables.sql`);
 /** PostgreSQL refuses to run as root. */
 const NOBODY = process.getuid() === 0 ? { uid: 65534, gid: 65534 } : undefined;
 
@@ -30,10 +31,14 @@ export async function startPostgres() {
 
 export async function startMariaDb() {
   const cwd = mkdtempSync(join(tmpdir(), "ringhold-mariadb-"));
-  mkdirSync(join(cwd, "shop"));
   const socketPath = join(cwd, "socket");
-  const settings = ["--no-defaults", "--user=root", "--skip-networking", "--skip-grant-tables"];
-  const stop = await serve(MARIADB, [...settings, `--datadir=${cwd}`, `--socket=${socketPath}`], { cwd });
+  const settings = ["--no-defaults", "--user=root", "--skip-networking", `--datadir=${cwd}`];
+  // Stored functions need the system tables. The package lacks a program that mariadb-install-db calls.
+  const tables = readFileSync(SYSTEM_TABLES.find(existsSync), "utf8");
+  const input = `create database mysql;\nuse mysql;\n${tables}`;
+  execFileSync(MARIADB, [...settings, "--bootstrap"], { input, stdio: "pipe" });
+  mkdirSync(join(cwd, "shop"));
+  const stop = await serve(MARIADB, [...settings, "--skip-grant-tables", `--socket=${socketPath}`], { cwd });
   return { socketPath, stop };
 }
 

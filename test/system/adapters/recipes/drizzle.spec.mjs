@@ -1,21 +1,28 @@
-// `ringhold/drizzle` on real databases. The control is the same query without the cache. Drizzle does not
-// invalidate after raw SQL, so rows that outlive a raw `delete` come from the cache.
+// `ringhold/drizzle` on real databases. The control is the same query without the cache. `run` writes through
+// a database without a cache, so rows that outlive its `delete` come from the cache.
 
 import { deepStrictEqual } from "node:assert";
-import { mkdtempSync, rmSync } from "node:fs";
-import { createRequire } from "node:module";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { getTableColumns, inArray, sql } from "drizzle-orm";
+import { createClient } from "@libsql/client";
+import { eq, getTableColumns, inArray, sql } from "drizzle-orm";
 import { drizzle as libsql } from "drizzle-orm/libsql";
-import { int, mysqlSchema } from "drizzle-orm/mysql-core";
+import { int, mysqlSchema, mysqlTable } from "drizzle-orm/mysql-core";
 import { drizzle as mysql2 } from "drizzle-orm/mysql2";
 import { drizzle as nodePostgres } from "drizzle-orm/node-postgres";
-import { integer, pgSchema } from "drizzle-orm/pg-core";
+import { integer, pgSchema, pgTable } from "drizzle-orm/pg-core";
 import { drizzle as postgresJs } from "drizzle-orm/postgres-js";
 import { integer as sqliteInteger, sqliteTableCreator } from "drizzle-orm/sqlite-core";
 import { drizzle as sqliteProxy } from "drizzle-orm/sqlite-proxy";
+import { drizzle as libsql1 } from "drizzle-orm-1/libsql";
+import { drizzle as nodePostgres1 } from "drizzle-orm-1/node-postgres";
+import * as pgCore1 from "drizzle-orm-1/pg-core";
+import * as sqliteCore1 from "drizzle-orm-1/sqlite-core";
+import mysql from "mysql2/promise";
+import pg from "pg";
+import postgresClient from "postgres";
 import { connect } from "ringhold";
 import { queryCache, trackWrites } from "ringhold/drizzle";
 import { build } from "rolldown";
@@ -29,6 +36,18 @@ afterAll(() => Promise.all([cache.close(), postgres.stop?.(), mariaDb.stop?.()])
 const folder = mkdtempSync(join(tmpdir(), "ringhold-drizzle-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 beforeEach(() => cache.view("drizzle:").clear());
+
+const open = (drizzle, config, options) =>
+  trackWrites(drizzle({ ...config, cache: queryCache(cache, options) }));
+const rawOf = (db) => (query) => (db.run ? db.run(query) : db.execute(query));
+
+/** Returns a query cache that has not warned yet, and the warnings from now on. */
+function watched() {
+  const warnings = [];
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation((text) => warnings.push(text));
+  onTestFinished(() => warn.mockRestore());
+  return { warnings, queries: queryCache(cache.view("drizzle:")) };
+}
 
 const POSTGRES = {
   connection: postgres && { host: postgres.host, user: "postgres", onnotice() {} },
@@ -64,12 +83,12 @@ const DRIVERS = {
 for (const [name, { drizzle, connection, setUp, table, columns, id, elsewhere }] of Object.entries(DRIVERS))
   describe.runIf(connection)(`A cached query of ${name}`, () => {
     let db;
-    const run = (query) => (db.run ? db.run(query) : db.execute(query));
+    const run = (query) => rawOf(drizzle({ client: db.$client }))(query);
     const items = table("items", { id: id() });
     const grants = table("grants", { id: id() });
     const count = async (options) => (await db.select().from(items).$withCache(options)).length;
     beforeAll(async () => {
-      db = drizzle({ connection, cache: queryCache(cache) });
+      db = open(drizzle, { connection });
       if (setUp) await run(sql.raw(setUp));
       for (const one of [items, grants]) await run(sql`create table ${one} (id integer)`);
       return () => db.$client.end?.();
@@ -94,6 +113,17 @@ for (const [name, { drizzle, connection, setUp, table, columns, id, elsewhere }]
 
     test.each([
       ["a write to its table", {}, () => db.update(items).set({ id: 2 })],
+      ["a write to another table", {}, () => db.delete(grants)],
+      ["a prepared write", {}, () => db.delete(grants).prepare("revoke").execute()],
+      ["raw SQL", {}, () => rawOf(db)(sql`/* select */ delete from ${grants}`)],
+      ["raw SQL in a transaction", {}, () => db.transaction((tx) => rawOf(tx)(sql`delete from ${grants}`))],
+      ["a raw call of a function", {}, () => rawOf(db)(sql`select abs (1)`)],
+      ["a failed write", {}, () => rawOf(db)(sql`delete from nowhere`).catch(() => {})],
+      [
+        "a write without trackWrites",
+        {},
+        () => drizzle({ client: db.$client, cache: db.$cache }).delete(grants),
+      ],
       ["an invalidation of its table", {}, () => db.$cache.invalidate({ tables: items })],
       [
         "an invalidation of its long tag",
@@ -109,6 +139,68 @@ for (const [name, { drizzle, connection, setUp, table, columns, id, elsewhere }]
 
       expect(await count(options)).toBe(1);
     });
+
+    test.each([
+      ["a select", {}, () => db.select({ one: sql`abs(1)` }).from(grants)],
+      ["a raw select", {}, () => rawOf(db)(sql`select 'update; set a' from ${grants}`)],
+      ["$count", {}, () => db.$count(grants, inArray(grants.id, [1]))],
+      [
+        "a relational query",
+        {},
+        () =>
+          open(drizzle, { client: db.$client, schema: { grants }, mode: "default" }).query.grants.findMany({
+            extras: { one: sql`abs(1)`.as("one") },
+          }),
+      ],
+      [
+        "a transaction that only reads",
+        {},
+        () => db.transaction((tx) => tx.transaction((inner) => inner.select().from(grants))),
+      ],
+      [
+        "a write under another prefix",
+        {},
+        () => open(drizzle, { client: db.$client }, { prefix: "other:" }).delete(grants),
+      ],
+      ["a write, without autoInvalidate", { autoInvalidate: false }, () => db.delete(grants)],
+    ])("stays cached after %s", async (_, options, call) => {
+      await count(options);
+      await run(sql`insert into ${items} values (1)`);
+
+      await call();
+
+      expect(await count(options)).toBe(0);
+    });
+
+    test("is cached for each value of a placeholder when it is prepared", async () => {
+      const byId = db
+        .select()
+        .from(items)
+        .where(eq(items.id, sql.placeholder("id")))
+        .$withCache()
+        .prepare("byId");
+      await run(sql`insert into ${items} values (1)`);
+      await byId.execute({ id: 1 });
+
+      await run(sql`update ${items} set id = 2`);
+
+      expect([await byId.execute({ id: 1 }), await byId.execute({ id: 2 })]).toEqual([
+        [{ id: 1 }],
+        [{ id: 2 }],
+      ]);
+    });
+
+    test.runIf(table === POSTGRES.table)(
+      "reaches the database again after a select whose CTE writes",
+      async () => {
+        const added = db.$with("added").as(db.insert(items).values({ id: 1 }).returning());
+        await count();
+
+        for (const _ of [1, 2]) await db.with(added).select().from(added).$withCache();
+
+        expect(await count()).toBe(2);
+      },
+    );
 
     test("has the committed rows after it ran beside a transaction", async () => {
       await db.transaction(async (tx) => {
@@ -157,14 +249,10 @@ for (const [name, { drizzle, connection, setUp, table, columns, id, elsewhere }]
     });
 
     test.each([
-      [
-        "is shared with another client of its database, if that has an address",
-        {},
-        name === "libSQL" ? 1 : 0,
-      ],
+      ["is shared with another client of its database", {}, 0],
       ["is not shared with another database", elsewhere, name === "mysql2" ? 1 : "no such table"],
     ])("%s", async (_, settings, expected) => {
-      const other = drizzle({ connection: { ...connection, ...settings }, cache: queryCache(cache) });
+      const other = open(drizzle, { connection: { ...connection, ...settings } });
       onTestFinished(() => other.$client.end?.());
       for (const _ of [1, 2]) await count();
       await run(sql`insert into ${items} values (1)`);
@@ -207,11 +295,13 @@ async function onlyEntry(prefix) {
 
 const USERS = sqliteTableCreator((name) => name)("users", { id: sqliteInteger() });
 
-/** A database on one connection, whose statements `answer` runs. `idOf` makes a cached query. */
+/** A remote database of libSQL, whose statements `answer` runs. `idOf` makes a cached query. */
 function scripted(answer, options) {
-  const db = sqliteProxy(async (text) => ({ rows: [[await answer(text)]] }), {
-    cache: queryCache(cache, options),
-  });
+  const client = {
+    protocol: "http",
+    execute: async (statement) => ({ rows: [[await answer(statement.sql)]] }),
+  };
+  const db = open(libsql, { client }, options);
   return { db, idOf: async () => (await db.select().from(USERS).$withCache())[0].id };
 }
 
@@ -235,37 +325,12 @@ test.each(["select", "update"])(
   },
 );
 
-test.each([
-  ["transaction()", (db, run) => db.transaction(run)],
-  [
-    "raw SQL",
-    (db, run) =>
-      db
-        .run(sql`begin`)
-        .then(run)
-        .then(() => db.run(sql`rollback`)),
-  ],
-])("A query stores nothing while %s has a transaction open on its connection", async (_, inTransaction) => {
-  let selects = 0;
-  const { db, idOf } = scripted((text) => text.startsWith("select") && ++selects);
-
-  await inTransaction(db, async () => expect([await idOf(), await idOf()]).toEqual([1, 2]));
-
-  expect([await idOf(), await idOf()]).toEqual([3, 3]);
-});
-
 test("A query rejects with the database's error, after one attempt", async () => {
   const answer = vi.fn(() => Promise.reject(new Error("locked")));
 
   await expect(scripted(answer).idOf()).rejects.toMatchObject({ cause: { message: "locked" } });
 
   expect(answer).toHaveBeenCalledOnce();
-});
-
-test("Clients without an address share their queries when they have a prefix of their own", async () => {
-  const [one, two] = [1, 2].map((id) => scripted(() => id, { prefix: "named:" }));
-
-  expect([await one.idOf(), await two.idOf()]).toEqual([1, 1]);
 });
 
 test('queryCache stores a plain select under its prefix and ttl when the strategy is "all"', async () => {
@@ -276,32 +341,333 @@ test('queryCache stores a plain select under its prefix and ttl when the strateg
   expect((await onlyEntry("all:")).expiresAt).toBeGreaterThan(Date.now() + 3_600_000);
 });
 
-test("A query is cached when Drizzle is loaded with require", async () => {
-  const answer = vi.fn(async () => ({ rows: [] }));
-  const { drizzle } = createRequire(import.meta.url)("drizzle-orm/sqlite-proxy");
-  const db = drizzle(answer, { cache: queryCache(cache) });
+describe.runIf(postgres)("On PostgreSQL", () => {
+  const notes = pgTable("notes", { id: integer() });
+  const settings = { host: postgres.host, database: "tenants", user: "app" };
+  function ending(client) {
+    onTestFinished(() => client.end());
+    return client;
+  }
+  const pool = (more) => ending(new pg.Pool({ ...settings, ...more }));
+  const single = () =>
+    Promise.resolve(ending(new pg.Client(settings))).then((one) => one.connect().then(() => one));
+  const poolJs = (more) => ending(postgresClient({ ...settings, ...more }));
+  const idsOf = async (db, source = notes) =>
+    (await db.select({ id: sql`id` }).from(source).$withCache()).map(({ id }) => id);
+  let owner;
+  beforeAll(async () => {
+    const first = new pg.Pool({ host: postgres.host, user: "postgres" });
+    await first.query("create database tenants").finally(() => first.end());
+    owner = new pg.Pool({ ...settings, user: "postgres" });
+    const tenant = (id) => `create schema t${id}; create table t${id}.notes as select ${id} as id;
+      create role r${id} login; alter role r${id} set search_path = t${id}; grant r${id} to app;
+      grant usage on schema t${id} to public; grant all on t${id}.notes to public;`;
+    await owner.query(`create role app login; ${tenant(1)} ${tenant(2)}
+      alter default privileges grant all on tables to public;
+      create table open as select generate_series(1, 2) as id; create table "Own rows" as table open;
+      alter table "Own rows" enable row level security;
+      create policy own on "Own rows" using (id = current_setting('app.tenant')::int);
+      create view invoked with (security_invoker) as table "Own rows";
+      create view filtered as select * from open where id = current_setting('app.tenant')::int;
+      create function own() returns setof open language sql as 'table "Own rows"'`);
+    return () => owner.end();
+  });
 
-  for (const _ of [1, 2]) await db.select().from(USERS).$withCache();
+  test.each([
+    [
+      "node-postgres's options",
+      (id) => nodePostgres(pool({ options: `-c search_path=t${id}` }), { cache: queryCache(cache) }),
+    ],
+    [
+      "Postgres.js's options",
+      (id) => postgresJs(poolJs({ connection: { search_path: `t${id}` } }), { cache: queryCache(cache) }),
+    ],
+    ["the role", (id) => nodePostgres(pool({ user: `r${id}` }), { cache: queryCache(cache) })],
+  ])("each tenant's rows are cached apart when its schema comes from %s", async (_, dbOf) => {
+    const both = async () => [await idsOf(trackWrites(dbOf(1))), await idsOf(trackWrites(dbOf(2)))];
+    const first = await both();
+    onTestFinished(() => owner.query("update t2.notes set id = 2"));
 
-  expect(answer).toHaveBeenCalledOnce();
+    await owner.query("update t2.notes set id = 0");
+
+    expect([first, await both()]).toEqual([
+      [[1], [2]],
+      [[1], [2]],
+    ]);
+  });
+
+  test("a write of one role invalidates the queries of another", async () => {
+    const reader = open(nodePostgres, { client: pool({ user: "r1" }) });
+    await idsOf(reader);
+    onTestFinished(() => owner.query("update t1.notes set id = 1"));
+
+    await open(postgresJs, { client: poolJs() }).execute("update t1.notes set id = 7");
+
+    expect(await idsOf(reader)).toEqual([7]);
+  });
+
+  const inFirst = { options: "-c search_path=t1" };
+  test.each([
+    ["Drizzle on a pool", nodePostgres, () => pool(inFirst), (db) => db.execute("set search_path = t2")],
+    [
+      "Drizzle's transaction",
+      nodePostgres,
+      () => pool(inFirst),
+      (db) => db.transaction((tx) => tx.execute("select 1; SET search_path = t2")),
+    ],
+    [
+      "set_config",
+      nodePostgres,
+      () => pool(inFirst),
+      (db) => db.execute(sql`select set_config('search_path', ${"t2"}, false)`),
+    ],
+    [
+      "a pool of one connection",
+      nodePostgres,
+      () => pool({ ...inFirst, max: 1 }),
+      (db) => db.$client.query("set search_path = t2"),
+    ],
+    [
+      "Postgres.js",
+      postgresJs,
+      () => poolJs({ max: 1, connection: { search_path: "t1" } }),
+      (db) => db.$client`set search_path = t2`,
+    ],
+    [
+      "a pool's listener",
+      nodePostgres,
+      () => pool(inFirst).on("acquire", () => {}),
+      (db) => db.$client.on("acquire", (one) => void one.query("set search_path = t2")),
+    ],
+  ])(
+    "a query has the new schema's rows, and warns once, after a SET through %s",
+    async (_, drizzle, clientOf, set) => {
+      const { queries, warnings } = watched();
+      const db = trackWrites(drizzle(clientOf(), { cache: queries }));
+      expect(await idsOf(db)).toEqual([1]);
+
+      await set(db);
+
+      expect([await idsOf(db), await idsOf(db)]).toEqual([[2], [2]]);
+      expect(warnings.filter((text) => text.includes("SET"))).toHaveLength(1);
+    },
+  );
+
+  test("nothing is stored for pools that run SET on connecting", async () => {
+    const { queries } = watched();
+    const clientOf = (id) => pool({ onConnect: (one) => one.query(`set search_path = t${id}`) });
+
+    for (const id of [1, 2])
+      expect(await idsOf(trackWrites(nodePostgres(clientOf(id), { cache: queries })))).toEqual([id]);
+
+    expect(await onlyEntry("drizzle:")).toBeUndefined();
+  });
+
+  test.each([
+    ["a table with row security", sql`"Own rows"`],
+    ["a view of that table", sql`invoked`],
+    ["a function that reads that table", sql`OWN()`],
+    ["a view that reads a setting", sql`public.filtered`],
+    ["a setting", sql`open where '"' <> '' and id = current_setting('app.tenant')::int`],
+  ])("each tenant gets its own rows of %s, and other tables stay cached", async (_, source) => {
+    const { queries, warnings } = watched();
+    const db = trackWrites(nodePostgres(await single(), { cache: queries }));
+
+    for (const id of [1, 2, 1]) {
+      await db.$client.query(`set app.tenant = ${id}`);
+      expect(await idsOf(db, source)).toEqual([id]);
+    }
+
+    expect([warnings, await onlyEntry("drizzle:")]).toEqual([
+      [expect.stringContaining("row security")],
+      undefined,
+    ]);
+    await idsOf(db, sql`open`);
+    expect(await onlyEntry("drizzle:")).toBeDefined();
+  });
+
+  test("a query is cached after settings that end with their transaction", async () => {
+    const db = open(nodePostgres, { client: pool(inFirst) });
+    const local = sql`set local search_path = t2; select set_config('app.tenant', '2', true)`;
+    await db.transaction((tx) => tx.execute(local));
+
+    await idsOf(db);
+
+    expect(await onlyEntry("drizzle:")).toBeDefined();
+  });
+
+  const rollBack = (run) => async (db, body) => {
+    await run(db, "begin");
+    await body();
+    await run(db, "rollback");
+  };
+  test.each([
+    ["transaction()", (db, body) => db.transaction((tx) => body().then(() => tx.rollback())).catch(() => {})],
+    ["raw SQL", rollBack((db, text) => db.execute(text))],
+    ["the driver", rollBack((db, text) => db.$client.query(text))],
+  ])(
+    "a query keeps no rows of a transaction that %s rolls back on its connection",
+    async (_, inTransaction) => {
+      const db = open(nodePostgres, { client: await single() });
+      const seen = [];
+
+      await inTransaction(db, async () => {
+        await db.execute("delete from open");
+        seen.push(await idsOf(db, sql`open`));
+      });
+
+      expect([...seen, await idsOf(db, sql`open`)]).toEqual([[], [1, 2]]);
+      expect(await onlyEntry("drizzle:")).toBeDefined();
+    },
+  );
 });
 
-test("A bundled Drizzle warns and caches nothing until trackWrites has its database", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  const input = fileURLToPath(import.meta.resolve("drizzle-orm/sqlite-proxy"));
-  const file = join(folder, "bundle.mjs");
-  await build({ input, output: { file } });
-  const answer = vi.fn(async () => ({ rows: [] }));
-  const db = createRequire(import.meta.url)(file).drizzle(answer, { cache: queryCache(cache) });
+describe.runIf(mariaDb)("On MariaDB", () => {
+  const notes = mysqlTable("notes", { id: int() });
+  const idsOf = async (db, source = notes) =>
+    (await db.select({ id: sql`id` }).from(source).$withCache()).map(({ id }) => id);
+  async function dbOf(create) {
+    const client = await create({ socketPath: mariaDb.socketPath, user: "root", database: "t1" });
+    onTestFinished(() => client.end());
+    return trackWrites(mysql2(client, { cache: watched().queries }));
+  }
+  beforeAll(async () => {
+    const owner = await mysql.createConnection({
+      socketPath: mariaDb.socketPath,
+      user: "root",
+      multipleStatements: true,
+    });
+    for (const id of [1, 2])
+      await owner.query(`create database t${id}; create table t${id}.notes as select ${id} as id`);
+    await owner.query(
+      "use t1; create function tenant() returns int return @tenant; create view own as select tenant() as id",
+    );
+    await owner.end();
+  });
 
-  for (const _ of [1, 2]) await db.select().from(USERS).$withCache();
-  expect(answer).toHaveBeenCalledTimes(2);
-  expect(warn.mock.calls).toMatchObject([[expect.stringContaining("trackWrites"), {}]]);
+  test.each([
+    ["Drizzle", mysql.createPool, (db) => db.execute("USE t2")],
+    ["the driver", mysql.createConnection, (db) => db.$client.query("use t2")],
+    ["changeUser", mysql.createConnection, (db) => db.$client.changeUser({ database: "t2" })],
+  ])("a query has the rows of the database that was chosen through %s", async (_, create, use) => {
+    const db = await dbOf(create);
+    expect([await idsOf(db), await onlyEntry("drizzle:")]).toEqual([[1], expect.anything()]);
 
-  trackWrites(db);
-  for (const _ of [1, 2]) await db.select().from(USERS).$withCache();
-  expect(answer).toHaveBeenCalledTimes(3);
+    await use(db);
+
+    expect(await idsOf(db)).toEqual([2]);
+  });
+
+  test.each([
+    ["directly", sql`(select @tenant as id) as one`],
+    ["through a function", sql`(select tenant() as id) as one`],
+    ["through a view", sql`own`],
+  ])("each tenant gets its own rows when a query reads a variable %s", async (_, source) => {
+    const db = await dbOf(mysql.createConnection);
+
+    for (const id of [1, 2]) {
+      await db.$client.query(`set @tenant = ${id}`);
+      expect(await idsOf(db, source)).toEqual([id]);
+    }
+  });
+});
+
+test.each([
+  ["a file", (id) => `file:${folder}/tenant-${id}.db`],
+  ["a database in memory", () => ":memory:"],
+])("Each tenant's rows are cached apart when it has %s of SQLite, under one prefix", async (_, urlOf) => {
+  for (const id of [1, 2]) {
+    const client = createClient({ url: urlOf(id) });
+    await client.execute(`create table users as select ${id} as id`);
+    const db = open(libsql, { client }, { prefix: "drizzle:shop:" });
+
+    const miss = await db.select().from(USERS).$withCache();
+    await client.execute("delete from users");
+
+    expect([miss, await db.select().from(USERS).$withCache()]).toEqual([[{ id }], [{ id }]]);
+  }
+});
+
+test.each([
+  ["an ES module", "mjs", []],
+  ["CommonJS", "cjs", []],
+  ["TypeScript under tsx", "mts", ["--import", "tsx"]],
+  ["a bundle", "js", []],
+])("A query is cached when the program is %s", async (_, extension, flags) => {
+  const own = mkdtempSync(join(import.meta.dirname, "node_modules/.program-"));
+  onTestFinished(() => rmSync(own, { recursive: true }));
+  const modules = {
+    "drizzle-orm/libsql": "drizzle",
+    "drizzle-orm/sqlite-core": "integer, sqliteTable",
+    ringhold: "connect",
+    "ringhold/drizzle": "queryCache, trackWrites",
+  };
+  const imports = Object.entries(modules).map(([name, parts]) =>
+    extension === "cjs" ? `const { ${parts} } = require("${name}");` : `import { ${parts} } from "${name}";`,
+  );
+  const file = join(own, `app.${extension}`);
+  writeFileSync(
+    file,
+    `${imports.join("")}
+    connect(process.env.RINGHOLD_URL, { timeout: 10_000 }).then(async (cache) => {
+      const db = trackWrites(drizzle(":memory:", { cache: queryCache(cache) }));
+      await db.run("create table users as select 1 as id");
+      const select = () => db.select().from(sqliteTable("users", { id: integer() })).$withCache();
+      await select();
+      await db.$client.execute("delete from users");
+      console.log(JSON.stringify(await select()));
+      await cache.close();
+    });`,
+  );
+  const bundle = join(own, "bundle.mjs");
+  if (extension === "js")
+    await build({ input: file, external: [/^ringhold/, /^@libsql/], output: { file: bundle } });
+
+  const output = execFileSync(process.execPath, [...flags, extension === "js" ? bundle : file], {
+    encoding: "utf8",
+  });
+
+  expect(output).toBe('[{"id":1}]\n');
+});
+
+test.each([
+  ["without trackWrites", "trackWrites", USERS, (config) => libsql(":memory:", config)],
+  [
+    "with an unknown driver",
+    "driver",
+    USERS,
+    (config) => {
+      const client = createClient({ url: ":memory:" });
+      return trackWrites(sqliteProxy((text, args) => client.execute({ sql: text, args }), config));
+    },
+  ],
+  [
+    "with Drizzle 1.0 on SQLite",
+    "version",
+    sqliteCore1.sqliteTable("users", { id: sqliteCore1.integer() }),
+    (config) => trackWrites(libsql1(":memory:", config)),
+  ],
+  ...(postgres
+    ? [
+        [
+          "with Drizzle 1.0 on PostgreSQL",
+          "version",
+          pgCore1.pgTable("users", { id: pgCore1.integer() }),
+          (config) => trackWrites(nodePostgres1(postgres.url, config)),
+        ],
+      ]
+    : []),
+])("Statements run, nothing is stored, and one warning says why %s", async (_, reason, users, dbOf) => {
+  const { queries, warnings } = watched();
+  const db = dbOf({ cache: queries });
+  onTestFinished(() => db.$client?.end?.());
+  await rawOf(db)("create table users (id integer)");
+
+  await db.insert(users).values({ id: 1 });
+  if (reason !== "driver") await db.transaction((tx) => tx.update(users).set({ id: 1 }));
+
+  for (const _ of [1, 2]) expect(await db.select().from(users).$withCache()).toEqual([{ id: 1 }]);
+  expect([warnings, await onlyEntry("drizzle:")]).toEqual([[expect.stringContaining(reason)], undefined]);
 });
 
 describe("A program that calls the query cache itself", () => {

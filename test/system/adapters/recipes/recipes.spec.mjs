@@ -11,12 +11,12 @@ import { ThrottlerStorageService } from "@nestjs/throttler";
 import { betterAuth } from "better-auth";
 import { getMigrations } from "better-auth/db/migration";
 import { admin } from "better-auth/plugins";
+import { drizzle } from "drizzle-orm/libsql";
 import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
-import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { connect } from "ringhold";
 import { secondaryStorage } from "ringhold/better-auth";
+import { trackWrites } from "ringhold/drizzle";
 import { RingholdThrottlerStorage } from "ringhold/nestjs";
-import initSqlJs from "sql.js";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { cluster, downUrl, fillPinnedQuota, smallCache } from "../support.mjs";
 import { hasPostgres, startPostgres } from "./databases.mjs";
@@ -315,16 +315,15 @@ test("Better Auth refuses requests, and accepts no DPoP proof, while the cache i
   await expect(secondaryStorage(down).increment("dpop-proof:a", 60)).rejects.toThrow();
 });
 
-test("Drizzle repeats a query only after a write to its table, or an invalidation of its tag", async () => {
-  const sqlite = new (await initSqlJs()).Database().run("create table users (id integer)");
-  const query = async (text, values) => ({ rows: sqlite.exec(text, values)[0]?.values ?? [] });
-  const db = drizzle(query, { cache: (await load("query-cache.js")).queryCache });
+test("Drizzle repeats a query only after a write, or an invalidation of its tag", async () => {
+  const db = trackWrites(drizzle(":memory:", { cache: (await load("query-cache.js")).queryCache }));
+  await db.run("create table users (id integer)");
   const users = sqliteTable("users", { id: integer() });
   const count = async (options) => (await db.select().from(users).$withCache(options)).length;
   const counts = async () => [await count(), await count({ tag: "all" })];
   await counts();
 
-  sqlite.run("insert into users values (1)");
+  await db.$client.execute("insert into users values (1)");
   expect(await counts()).toEqual([0, 0]);
   await db.$cache.invalidate({ tags: "all" });
   expect(await counts()).toEqual([0, 1]);
