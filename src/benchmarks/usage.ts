@@ -15,7 +15,7 @@ export const LOAD_USAGE = `Usage: ringhold bench load [options]
   --rate R             make this many calls per second instead (open loop)
   --processes N        client processes, which share --outstanding or --rate (default 1). Several schedule
                        --rate at random (Poisson) and send every 4 ms, which counts as latency
-  --timeout S          time limit of a call, for ringhold (default 5; an application's is 1) and ioredis
+  --timeout S          time limit of a call, for ringhold (default 1, as in an application) and ioredis
   --value-bytes N      size of a value (default 100)      --keys N     different keys (default 100000)
   --batch N            keys per getMany and setMany (default 100)
   --write MODE         async, quorum or all               --nodes N    nodes of the fresh cluster (default 3)
@@ -35,7 +35,9 @@ export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
   --keys N             number of keys (default 1000000)   --value-bytes N    size of a value (default 100)
   --nodes N            initial node count (default 3)     --replicas N       copies of each key (default 3)
   --rate R             calls a second (default 2000)      --quiet-seconds S  pause around each step (default 8)
-  --steps A,B          add, remove, and for Ringhold kill (SIGKILL) and restart; default add,remove
+  --steps A,B          add, remove, add:3 or remove:3 for several nodes at once, replace for all of them, and
+                       for Ringhold kill (SIGKILL) and restart; default add,remove
+  --zones N            deals the nodes to this many zones in turn (Ringhold only)
   --full SIZE          gives each node this much memory and snapshots, pins the keys, and keeps the cache
                        full with others (Ringhold only)
   --timeout S          a call that takes longer counts as failed (default 5; an application's is 1)

@@ -50,6 +50,7 @@ export interface NodeFlags extends SharedNodeFlags {
   readonly leaveOnStop?: boolean;
   readonly json?: boolean;
   readonly ownerPid?: number;
+  readonly advertiseRedisPort?: number;
   readonly cores?: number | "all";
   readonly supervised?: boolean;
 }

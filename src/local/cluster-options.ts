@@ -19,6 +19,8 @@ export interface LocalClusterOptions {
   readonly places?: readonly NodeHost[];
   /** Further flags for every node, such as `["--memory", "64mb"]`. */
   readonly nodeArguments?: readonly string[];
+  /** Deals the nodes, also later ones, to `zone-1`, `zone-2` and so on in turn. @default no zones */
+  readonly zones?: number | undefined;
   /** Flags for the `node` program of every node. */
   readonly v8Flags?: readonly string[];
   /** Chooses the nodes' ports instead of `basePort`, and may cut nodes off. */
@@ -50,4 +52,4 @@ export interface LocalNetwork {
   isCut(ends: readonly [string, string]): boolean;
 }
 
-export type AssignedPorts = Pick<NodeEntry, "port" | "advertisedPort" | "redisPort">;
+export type AssignedPorts = Pick<NodeEntry, "port" | "advertisedPort" | "redisPort" | "advertisedRedisPort">;

@@ -12,6 +12,7 @@ import {
   type ClusterState,
   LocalClusterError,
   type NodeEntry,
+  numberOf,
   redisAddressOf,
   type StateDirectory,
 } from "./state-directory.ts";
@@ -120,8 +121,4 @@ function describeNode(entry: NodeEntry, processes: ProcessTable): LocalNode {
     pid: state === "gone" ? undefined : entry.process?.pid,
     state,
   };
-}
-
-function numberOf(name: string): number {
-  return Number(/-(\d+)$/.exec(name)?.[1] ?? 0);
 }

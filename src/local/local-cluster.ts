@@ -22,6 +22,7 @@ import {
   LocalClusterError,
   livingNodes,
   type NodeHost,
+  numberOf,
   STATE_DIRECTORY,
   StateDirectory,
   stateFlag,
@@ -65,6 +66,7 @@ export class LocalCluster {
       owner: options.isDetached === true ? undefined : identifyProcess(process.pid),
       basePort,
       nodeArguments: options.nodeArguments ?? [],
+      zones: options.zones,
       v8Flags: options.v8Flags,
       clusterName: options.clusterName,
       secretFile: options.secretFile === undefined ? undefined : resolve(options.secretFile),
@@ -167,6 +169,19 @@ export class LocalCluster {
     return this.#record.node(entry.name);
   }
 
+  /** Starts several nodes at once, and returns their names in order when all are ready. */
+  async addMany(count: number, options: JoinOptions = {}): Promise<string[]> {
+    const added = await allEnded(Array.from({ length: count }, () => this.add(options)));
+    return added.map(({ name }) => name).sort((a, b) => numberOf(a) - numberOf(b));
+  }
+
+  /** Removes several nodes at once, each as {@link remove} does. */
+  async removeMany(names: readonly string[]): Promise<void> {
+    if (this.nodes().every(({ name, state }) => state === "gone" || names.includes(name)))
+      throw new LocalClusterError(`Cannot remove ${names.join(", ")}: no running node would be left`);
+    await allEnded(names.map((name) => this.remove(name)));
+  }
+
   /**
    * Removes the node permanently: it transfers its slots and exits. If its process is gone, another node is
    * told to evict it.
@@ -256,6 +271,12 @@ export class LocalCluster {
   [Symbol.asyncDispose](): Promise<void> {
     return this.destroy();
   }
+}
+
+/** Like `Promise.all`, but rejects only when no node is still starting or leaving. */
+async function allEnded<T>(changes: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(changes);
+  return Promise.all(changes);
 }
 
 /** Deletes the state file of a previous cluster. @throws {LocalClusterError} if that cluster still runs */

@@ -10,6 +10,7 @@ import {
   type ClusterState,
   LocalClusterError,
   type NodeEntry,
+  numberOf,
   redisAddressOf,
 } from "./state-directory.ts";
 
@@ -48,6 +49,8 @@ function nodeArguments(entry: NodeEntry, { state, seeds }: SpawnOptions): string
     "--listen": addressOf(entry),
     "--advertise": entry.advertisedPort === undefined ? undefined : advertisedAddressOf(entry),
     "--redis": redisAddressOf(entry),
+    "--advertise-redis-port": entry.advertisedRedisPort,
+    "--zone": state.zones && `zone-${1 + ((numberOf(entry.name) - 1) % state.zones)}`,
     "--cluster": state.clusterName,
     "--secret-file": state.secretFile,
     "--data": state.dataDirectory && join(state.dataDirectory, entry.name),

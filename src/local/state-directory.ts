@@ -34,6 +34,8 @@ export interface NodeEntry {
   readonly place?: NodeHost | undefined;
   /** `undefined` when the node has no Redis server. */
   readonly redisPort?: number | undefined;
+  /** Like `advertisedPort`, for the Redis clients that follow the slot map. @default `redisPort` */
+  readonly advertisedRedisPort?: number | undefined;
   /** Path of the built `ringhold` script that runs the node. @default this package's own */
   readonly command?: string | undefined;
   /** The node's last process, which may have exited since; `undefined` until the node is first started. */
@@ -53,6 +55,8 @@ export interface ClusterState {
   readonly redisBasePort?: number | undefined;
   /** Flags that every node of this cluster is started with. */
   readonly nodeArguments: readonly string[];
+  /** The number of zones, to which the nodes are dealt in turn; `undefined` for none. */
+  readonly zones?: number | undefined;
   readonly v8Flags?: readonly string[] | undefined;
   /** The cluster's name, unless it is the default. */
   readonly clusterName?: string | undefined;
@@ -221,4 +225,8 @@ function parseState(text: string): ClusterState | undefined {
   } catch {
     return undefined;
   }
+}
+
+export function numberOf(name: string): number {
+  return Number(/-(\d+)$/.exec(name)?.[1] ?? 0);
 }

@@ -7,6 +7,8 @@ import type { NodeLogger } from "./observability/logger.ts";
 import type { Inherited, RestoredStore } from "./restored-store.ts";
 
 export interface NodeHosting {
+  /** The port of a relay before the Redis port, which a test cluster puts in the slot map. */
+  readonly advertisedRedisPort?: number | undefined;
   /** Returns the logger for a node of this name, in place of the options' one. */
   readonly loggerOf?: ((name: string) => NodeLogger) | undefined;
   /** Resolves the names of seeds. @default the system's resolver */

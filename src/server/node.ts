@@ -213,7 +213,8 @@ class NodeServer implements RunningServer {
         const server = redisModule.createRedisListener(credentials.tls && secureContext(credentials.tls));
         held.push(holdConnections(server));
         const redisAt = await listenForRedis(server, options.redis, address);
-        redis = { server, address: redisAt, RedisServer: redisModule.RedisServerHandle };
+        const port = prepared.hosting.advertisedRedisPort ?? redisAt.port;
+        redis = { server, address: { ...redisAt, port }, RedisServer: redisModule.RedisServerHandle };
       }
       const setup = { ...prepared, address: formatAddress(address), redis };
       const handOver = held.map((release) => release());

@@ -4,10 +4,23 @@ import { inspect } from "node:util";
 import { CacheError } from "../base/errors.ts";
 import { parseDurationMs } from "../base/text/units.ts";
 import type { IsolatedFrom } from "./network-faults.ts";
+import { NODES_MAX } from "./options.ts";
 
 export function checkedSignal(signal: string): "SIGKILL" | "SIGTERM" {
   if (signal === "SIGKILL" || signal === "SIGTERM") return signal;
   throw invalid("The signal must be SIGKILL or SIGTERM", signal);
+}
+
+/** Returns one name or several as a list without repeats. */
+export function checkedNames(names: unknown): readonly string[] {
+  if (typeof names === "string") return [names];
+  if (isGroup(names)) return [...new Set(names)];
+  throw invalid("Name a node, or several in an array that is not empty", names);
+}
+
+export function checkedCount(count: number, nodes: number): number {
+  if (Number.isInteger(count) && count >= 1 && nodes + count <= NODES_MAX) return count;
+  throw invalid(`The count must be a positive integer, and a cluster has at most ${NODES_MAX} nodes`, count);
 }
 
 export function toMs(duration: number | string): number {

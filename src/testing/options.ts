@@ -4,13 +4,16 @@ import { CacheError, invalidOption } from "../base/errors.ts";
 import { isRecord } from "../base/is-record.ts";
 import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
 
-const NODES_MAX = 64;
+export const NODES_MAX = 64;
 
 /** The node options that have a flag of the same name, and may have one value on all nodes. */
 const FLAG_OPTIONS = [
   ...(["memory", "replicas", "write", "read", "eviction", "valueBytesMax", "cluster"] as const),
   ...(["deadGrace", "stopTimeout", "recover", "probation", "snapshotEvery", "logLevel"] as const),
 ] satisfies (keyof TestNodeOptions)[];
+
+/** The node options that are flags without a value, and need a Redis port. */
+const REDIS_OPTIONS = ["redisUnordered", "redisRedirects"] as const;
 
 /** The options that all nodes of a test cluster share. Each node gets its own subfolder of `data`. */
 export interface TestNodeOptions
@@ -31,6 +34,7 @@ export interface TestNodeOptions
     | "snapshotEvery"
     | "logLevel"
     | "redisUnordered"
+    | "redisRedirects"
   > {
   /** The secret that clients need. @default none, whatever RINGHOLD_SECRET says */
   readonly secret?: string | undefined;
@@ -40,6 +44,8 @@ export interface TestNodeOptions
 export interface TestClusterOptions {
   /** The number of nodes, 1 to 64. @default 3 */
   readonly nodes?: number | undefined;
+  /** Deals the nodes, also added ones, to `zone-1`, `zone-2` and so on in turn. @default no zones */
+  readonly zones?: number | undefined;
   /** @default those of `ringhold node` */
   readonly node?: TestNodeOptions | undefined;
   /** Whether each node has a Redis port, which `redisUrls` lists. @default false */
@@ -55,6 +61,7 @@ export interface TestClusterOptions {
 /** What the supervisor needs to start a cluster. */
 export interface ClusterPlan {
   readonly nodes: number;
+  readonly zones: number | undefined;
   readonly hasRelays: boolean;
   readonly hasRedis: boolean;
   readonly nodeArguments: readonly string[];
@@ -63,21 +70,28 @@ export interface ClusterPlan {
 
 /** Validates the options. @throws {CacheError} ERR_INVALID_OPTION naming the option */
 export function resolveClusterPlan(options: TestClusterOptions): ClusterPlan {
-  checkNames("options", options, ["nodes", "node", "redis", "relays"]);
-  const { nodes = 3, node = {}, redis = false, relays = true } = options;
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
-    throw invalidOption("nodes", `an integer from 1 to ${NODES_MAX}`, nodes);
+  checkNames("options", options, ["nodes", "zones", "node", "redis", "relays"]);
+  const { nodes = 3, zones, node = {}, redis = false, relays = true } = options;
+  for (const [name, count] of Object.entries({ nodes, zones }))
+    if (count !== undefined && !(Number.isInteger(count) && count >= 1 && count <= NODES_MAX))
+      throw invalidOption(name, `an integer from 1 to ${NODES_MAX}`, count);
   if (typeof redis !== "boolean") throw invalidOption("redis", "true or false", redis);
   if (typeof relays !== "boolean") throw invalidOption("relays", "true or false", relays);
-  checkNames("node", node, [...FLAG_OPTIONS, "data", "secret", "redisUnordered"]);
+  checkNames("node", node, [...FLAG_OPTIONS, ...REDIS_OPTIONS, "data", "secret"]);
   if (Array.isArray(node.secret)) throw invalidOption("node.secret", "one secret", "a list");
-  const { redisUnordered } = resolveNodeOptions(node, () => "node-1");
-  if (redisUnordered && !redis) throw invalidOption("redis", "true when node.redisUnordered is set", redis);
-  const nodeArguments = FLAG_OPTIONS.flatMap((name) =>
-    node[name] === undefined ? [] : [`--${name.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`, `${node[name]}`],
-  );
-  if (redisUnordered) nodeArguments.push("--redis-unordered");
-  return { nodes, hasRelays: relays, hasRedis: redis, nodeArguments, dataDirectory: node.data };
+  const resolved = resolveNodeOptions({ ...node, redis: "127.0.0.1:0" }, () => "node-1");
+  const switches = REDIS_OPTIONS.filter((name) => resolved[name]);
+  if (switches.length > 0 && !redis)
+    throw invalidOption("redis", `true when node.${switches[0]} is set`, redis);
+  const nodeArguments = [
+    ...FLAG_OPTIONS.flatMap((name) => (node[name] === undefined ? [] : [flagOf(name), `${node[name]}`])),
+    ...switches.map(flagOf),
+  ];
+  return { nodes, zones, hasRelays: relays, hasRedis: redis, nodeArguments, dataDirectory: node.data };
+}
+
+function flagOf(option: string): string {
+  return `--${option.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`;
 }
 
 function checkNames(group: string, given: object, known: readonly string[]): void {

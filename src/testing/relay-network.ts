@@ -53,8 +53,9 @@ export class RelayNetwork implements LocalNetwork {
 
   /** Returns the URL at which clients reach the node's Redis port, if it has one. */
   async redisUrl(name: string): Promise<string | undefined> {
-    const port = (await this.#ports.get(name))?.redisPort;
-    return port === undefined ? undefined : `redis://${HOST}:${this.#relayPorts.get(port) ?? port}`;
+    const ports = await this.#ports.get(name);
+    const port = ports?.advertisedRedisPort ?? ports?.redisPort;
+    return port === undefined ? undefined : `redis://${HOST}:${port}`;
   }
 
   /** Makes the node's addresses refuse connections, as those of an ended process do. */
@@ -80,7 +81,8 @@ export class RelayNetwork implements LocalNetwork {
   async #reservePorts(): Promise<AssignedPorts> {
     const port = await this.#reserveWithRelay();
     const redisPort = this.#plan.hasRedis ? await this.#reserveWithRelay() : undefined;
-    return { port, advertisedPort: this.#relayPorts.get(port), redisPort };
+    const advertisedRedisPort = redisPort && this.#relayPorts.get(redisPort);
+    return { port, advertisedPort: this.#relayPorts.get(port), redisPort, advertisedRedisPort };
   }
 
   async #reserveWithRelay(): Promise<number> {

@@ -2,7 +2,14 @@
 // the clients. The nodes and their network belong to a supervisor process.
 
 import { type Cache, connect } from "../index.ts";
-import { checkedGroups, checkedIsolation, checkedSignal, toMs } from "./arguments.ts";
+import {
+  checkedCount,
+  checkedGroups,
+  checkedIsolation,
+  checkedNames,
+  checkedSignal,
+  toMs,
+} from "./arguments.ts";
 import { resolveClusterPlan, type TestClusterOptions, type TestNodeOptions } from "./options.ts";
 import type { ClusterLayout } from "./supervisor.ts";
 import { SupervisorProcess } from "./supervisor-process.ts";
@@ -48,6 +55,13 @@ function createTestCluster(
   const updateLayout = async (): Promise<void> => {
     layout = await supervisor.call("layout");
   };
+  function add(): Promise<string>;
+  function add(count: number): Promise<string[]>;
+  async function add(count?: number): Promise<string | string[]> {
+    const checked = checkedCount(count ?? 1, layout.names.length);
+    const names = await supervisor.call("add", checked).finally(updateLayout);
+    return count === undefined ? names[0]! : names;
+  }
   const stop = async (): Promise<void> => {
     await Promise.allSettled(caches.map(async (cache) => (await cache).close()));
     await supervisor.stop();
@@ -77,12 +91,13 @@ function createTestCluster(
       caches.push(cache);
       return cache;
     },
-    kill: async (name, signal = "SIGKILL") => supervisor.call("kill", name, checkedSignal(signal)),
+    kill: async (names, signal = "SIGKILL") =>
+      supervisor.call("kill", checkedNames(names), checkedSignal(signal)),
     pause: (name) => supervisor.call("pause", name),
     resume: (name) => supervisor.call("resume", name),
     restart: (name) => supervisor.call("restart", name),
-    add: () => supervisor.call("add").finally(updateLayout),
-    remove: (name) => supervisor.call("remove", name).finally(updateLayout),
+    add,
+    remove: async (names) => supervisor.call("remove", checkedNames(names)).finally(updateLayout),
     isolate: async (name, options) => supervisor.call("isolate", name, checkedIsolation(options)),
     partition: async (...groups) => supervisor.call("partition", checkedGroups(groups)),
     delay: async (name, duration) => supervisor.call("delay", name, toMs(duration)),

@@ -37,8 +37,8 @@ export class Supervisor {
   }
 
   async start(): Promise<ClusterLayout> {
-    const { nodes, nodeArguments, dataDirectory } = this.#plan;
-    const options = { nodes, nodeArguments, dataDirectory, stateDirectory: this.#directory.path };
+    const { nodes, zones, nodeArguments, dataDirectory } = this.#plan;
+    const options = { nodes, zones, nodeArguments, dataDirectory, stateDirectory: this.#directory.path };
     await this.#showingLog(async () => {
       this.#cluster = await LocalCluster.start({
         ...options,
@@ -56,7 +56,12 @@ export class Supervisor {
     return { url, names, redisUrls: redisUrls.filter((each) => each !== undefined) };
   }
 
-  async kill(name: string, signal: "SIGKILL" | "SIGTERM"): Promise<void> {
+  async kill(names: readonly string[], signal: "SIGKILL" | "SIGTERM"): Promise<void> {
+    for (const name of names) this.#find(name);
+    await Promise.all(names.map((name) => this.#kill(name, signal)));
+  }
+
+  async #kill(name: string, signal: "SIGKILL" | "SIGTERM"): Promise<void> {
     // A paused node must be able to hand over its keys.
     if (signal === "SIGTERM") this.#release(name);
     if (this.#find(name).state !== "gone")
@@ -82,22 +87,27 @@ export class Supervisor {
   }
 
   async restart(name: string): Promise<void> {
-    await this.kill(name, "SIGTERM");
+    await this.#kill(name, "SIGTERM");
     await this.#network.assignPorts(name);
     await this.#showingLog(() => this.#cluster.restart(name));
   }
 
-  async add(): Promise<string> {
-    return (await this.#showingLog(() => this.#cluster.add())).name;
+  add(count: number): Promise<string[]> {
+    return this.#showingLog(() => this.#cluster.addMany(count));
   }
 
-  async remove(name: string): Promise<void> {
-    this.#release(name);
+  async remove(names: readonly string[]): Promise<void> {
+    for (const name of names) this.#release(this.#find(name).name);
     // A node that is cut off cannot transfer its slots.
-    if (this.#network.isCutOff(this.#find(name).name)) await this.kill(name, "SIGKILL");
-    await this.#cluster.remove(name);
-    this.#network.closeRelays(name);
-    this.#network.change((faults) => faults.forget(name));
+    await this.kill(
+      names.filter((name) => this.#network.isCutOff(name)),
+      "SIGKILL",
+    );
+    await this.#cluster.removeMany(names);
+    for (const name of names) {
+      this.#network.closeRelays(name);
+      this.#network.change((faults) => faults.forget(name));
+    }
   }
 
   isolate(name: string, { from }: { readonly from?: IsolatedFrom }): void {

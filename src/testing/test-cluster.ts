@@ -17,8 +17,8 @@ export interface TestCluster {
   readonly redisUrls: readonly string[];
   /** Returns a new client, which is closed with the cluster. */
   connect(options?: CacheOptions): Promise<Cache>;
-  /** Ends the node's process if it runs: as a crash, or gracefully with "SIGTERM". */
-  kill(name: string, signal?: "SIGKILL" | "SIGTERM"): Promise<void>;
+  /** Ends the processes of one or more nodes at once: as a crash, or gracefully with "SIGTERM". */
+  kill(names: string | readonly string[], signal?: "SIGKILL" | "SIGTERM"): Promise<void>;
   /** Freezes the node's process, or on Windows holds its traffic. Its connections stay open. */
   pause(name: string): Promise<void>;
   resume(name: string): Promise<void>;
@@ -29,8 +29,13 @@ export interface TestCluster {
   restart(name: string): Promise<void>;
   /** Starts another node, and resolves to its name when it serves. */
   add(): Promise<string>;
-  /** Removes the node for good. It first transfers its keys, unless it is killed or cut off from nodes. */
-  remove(name: string): Promise<void>;
+  /** Starts that many nodes at once, and resolves to their names when all serve. */
+  add(count: number): Promise<string[]>;
+  /**
+   * Removes one or more nodes for good. Each first transfers its keys, unless it is killed or cut off from
+   * nodes.
+   */
+  remove(names: string | readonly string[]): Promise<void>;
   /**
    * Cuts the node off in both directions: from clients, which include Redis clients, from nodes, or by
    * default from both. Those connections go silent.

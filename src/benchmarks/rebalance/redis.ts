@@ -13,7 +13,8 @@ import { findRedis, NO_REDIS, requireRedis } from "../peers/find-redis-server.ts
 import { killAll, spawnRedisClusterNode, versionOf } from "../peers/start-servers.ts";
 import type { LoadTarget } from "../traffic/load-generator.ts";
 import { percentOf } from "./progress.ts";
-import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
+import { changeOf, type Step } from "./steps.ts";
+import type { Moved, Subject, SubjectOptions } from "./system-under-test.ts";
 
 const run = promisify(execFile);
 
@@ -74,7 +75,7 @@ class RedisSubject implements Subject {
   readonly #options: SubjectOptions;
   #masters: Master[] = [];
   #client: Ioredis | undefined;
-  #step: Step = "add";
+  #isGrowing = true;
 
   constructor(options: RedisOptions) {
     const { product, title, cli } = this.#program;
@@ -96,60 +97,47 @@ class RedisSubject implements Subject {
 
   can(step: Step): boolean {
     // Without replicas a killed master's keys are lost, so there is no recovery to measure.
-    return step === "add" || step === "remove";
+    return step !== "kill" && step !== "restart";
   }
 
   async take(step: Step): Promise<Moved> {
-    this.#step = step;
-    return step === "add" ? this.#add() : this.#remove();
+    const { keys: all, valueBytes } = this.#options;
+    const change = changeOf(step, this.#masters.length);
+    const old = [...this.#masters];
+    const gone = old.slice(old.length - change.gone);
+    this.#isGrowing = change.added > 0;
+    const beginMs = performance.now();
+    for (let count = 0; count < change.added; count++) {
+      await this.#tool("add-node", addressOf(await this.#startMaster()), addressOf(old[0]!));
+      await this.#untilAgreed();
+    }
+    const staying = this.#masters.filter((master) => !gone.includes(master));
+    const seed = addressOf(staying[0]!);
+    const ids = await Promise.all(
+      gone.map(async (master) => (await command(master, "cluster", "myid")).trim()),
+    );
+    const weights = ids.length === 0 ? [] : ["--cluster-weight", ...ids.map((id) => `${id}=0`)];
+    const keysGone = await keysOf(gone);
+    const sinceMs = performance.now();
+    await this.#tool("rebalance", seed, ...weights, "--cluster-use-empty-masters", ...this.#rebalanceFlags);
+    await this.#untilAgreed();
+    const moveMs = performance.now() - sinceMs;
+    const keys = this.#isGrowing ? await keysOf(this.#masters.slice(old.length)) : keysGone;
+    // Stop the emptied masters. This is not timed: the measurement ended when their slots had migrated.
+    for (const id of ids) await this.#tool("del-node", seed, id);
+    this.#masters = staying;
+    await killAll(gone.map(({ process }) => process));
+    return {
+      ...{ startMs: sinceMs - beginMs, moveMs, keysMoved: keys, keysPlanned: keys },
+      bytesMoved: keys * (valueBytes + `key:${all - 1}`.length),
+      keysIdeal: Math.round(all * Math.max(change.added / staying.length, change.gone / old.length)),
+    };
   }
 
   async progress(): Promise<string> {
     // The newest master is the one that gains or loses its share of the keys.
-    const held = ((await keysOf(this.#masters.at(-1)!)) * this.#masters.length) / this.#options.keys;
-    return `${percentOf(this.#step === "add" ? held : Math.max(0, 1 - held))} copied`;
-  }
-
-  async #add(): Promise<Moved> {
-    const seed = this.#masters[0]!;
-    const beginMs = performance.now();
-    const added = await this.#startMaster();
-    await this.#tool("add-node", addressOf(added), addressOf(seed));
-    await this.#untilAgreed();
-    const sinceMs = performance.now();
-    await this.#tool("rebalance", addressOf(seed), "--cluster-use-empty-masters", ...this.#rebalanceFlags);
-    await this.#untilAgreed();
-    const keys = await keysOf(added);
-    return this.#moved({ node: addressOf(added), startMs: sinceMs - beginMs, sinceMs, keys });
-  }
-
-  async #remove(): Promise<Moved> {
-    const seed = this.#masters[0]!;
-    const gone = this.#masters.at(-1)!;
-    const keys = await keysOf(gone);
-    const id = (await command(gone, "cluster", "myid")).trim();
-    const sinceMs = performance.now();
-    await this.#tool("rebalance", addressOf(seed), "--cluster-weight", `${id}=0`, ...this.#rebalanceFlags);
-    await this.#untilAgreed();
-    const moved = this.#moved({ node: addressOf(gone), startMs: 0, sinceMs, keys });
-    // Stop the emptied node. This is not timed: the measurement ended when its slots had migrated.
-    await this.#tool("del-node", addressOf(seed), id);
-    this.#masters = this.#masters.filter((master) => master !== gone);
-    await killAll([gone.process]);
-    return moved;
-  }
-
-  #moved(facts: { node: string; startMs: number; sinceMs: number; keys: number }): Moved {
-    const { node, startMs, sinceMs, keys } = facts;
-    const { keys: all, valueBytes } = this.#options;
-    const masters = this.#masters.length;
-    return {
-      ...{ node, startMs, moveMs: performance.now() - sinceMs },
-      keysMoved: keys,
-      bytesMoved: keys * (valueBytes + `key:${all - 1}`.length),
-      keysPlanned: keys,
-      keysIdeal: Math.round(all / masters),
-    };
+    const held = ((await keysOf(this.#masters.slice(-1))) * this.#masters.length) / this.#options.keys;
+    return `${percentOf(this.#isGrowing ? held : Math.max(0, 1 - held))} copied`;
   }
 
   async untilMovedKeysDropped(): Promise<void> {}
@@ -223,6 +211,7 @@ function isPong(answer: string): boolean {
   return answer.trim() === "PONG";
 }
 
-async function keysOf(master: Master): Promise<number> {
-  return Number(await command(master, "dbsize"));
+async function keysOf(masters: readonly Master[]): Promise<number> {
+  const sizes = await Promise.all(masters.map((master) => command(master, "dbsize")));
+  return sizes.reduce((sum, size) => sum + Number(size), 0);
 }

@@ -15,7 +15,8 @@ import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
 import { type TemporaryFolder, temporaryFolder } from "../leftovers.ts";
 import { Filler } from "./filler.ts";
-import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
+import { changeOf, type Step } from "./steps.ts";
+import type { Moved, Subject, SubjectOptions } from "./system-under-test.ts";
 
 /** Time until a dead node is evicted: less than the default 60 s, so that the benchmark need not wait. */
 const DEAD_GRACE_MS = 5_000;
@@ -42,6 +43,7 @@ export async function startRinghold(
     cluster = await LocalCluster.start({
       stateDirectory: folder.path,
       nodes: options.nodes,
+      zones: options.zones,
       basePort: 0,
       nodeArguments,
       ...(isFull && { dataDirectory: join(folder.path, "data") }),
@@ -68,7 +70,7 @@ interface Parts {
 }
 
 /** A step that was taken. `sinceMs` is when data began to move. */
-type Taken = Pick<Moved, "node" | "startMs"> & { readonly sinceMs: number };
+type Taken = Pick<Moved, "startMs"> & { readonly sinceMs: number };
 
 class RingholdSubject implements Subject {
   readonly name = "Ringhold";
@@ -95,10 +97,9 @@ class RingholdSubject implements Subject {
     const ringBefore = await ringOf(before);
     const counts = new Map([...before].map(([name, { copied }]) => [name, copied]));
     const keys = this.#parts.filler === undefined ? this.#parts.options.keys : await this.#parts.cache.size();
-    const { node, startMs, sinceMs } = await (step === "add" || step === "restart"
-      ? this.#start(step)
-      : this.#removeNewest(step));
-    if (step === "restart") counts.delete(node);
+    const running = this.#parts.cluster.runningNodes().map(({ name }) => name);
+    const { startMs, sinceMs } = await this.#change(step, running);
+    if (step === "restart") counts.delete(running.at(-1)!);
     await this.#parts.cluster.untilSafe({ timeoutMs: SAFE_TIMEOUT_MS });
     const moveMs = performance.now() - sinceMs;
     const after = await this.#statuses();
@@ -111,7 +112,7 @@ class RingholdSubject implements Subject {
     }
     const keysPlanned = Math.round(movedCopiesShare(ringBefore, ringAfter) * all);
     const keysIdeal = Math.round(idealMovedCopiesShare(ringBefore, ringAfter) * all);
-    return { node, startMs, moveMs, keysMoved, bytesMoved, keysPlanned, keysIdeal };
+    return { startMs, moveMs, keysMoved, bytesMoved, keysPlanned, keysIdeal };
   }
 
   async progress(): Promise<string> {
@@ -121,16 +122,27 @@ class RingholdSubject implements Subject {
       : "waiting for the ring to change";
   }
 
-  /** Starts a new node, or stops the newest and starts it again. */
-  async #start(step: "add" | "restart"): Promise<Taken> {
+  /** The newest nodes are those that go or restart. */
+  async #change(step: Step, running: readonly string[]): Promise<Taken> {
     const { cluster } = this.#parts;
-    const name = step === "add" ? cluster.nextName() : cluster.runningNodes().at(-1)!.name; // one is left
+    const newest = running.at(-1)!; // `checkSteps` leaves one
     const beginMs = performance.now();
-    if (step === "restart") await cluster.stopNode(name);
-    const started = step === "add" ? cluster.add(JOIN) : cluster.restart(name, JOIN);
-    // Start timing the move when the node first answers, so that start-up and snapshots are not included.
+    const { added, gone } = changeOf(step, running.length);
+    if (step === "kill") return this.#kill(newest);
+    let sinceMs = beginMs;
+    if (step === "restart") {
+      await cluster.stopNode(newest);
+      sinceMs = await this.#timeStart(newest, cluster.restart(newest, JOIN));
+    }
+    if (added > 0) sinceMs = await this.#timeStart(cluster.nextName(), cluster.addMany(added, JOIN));
+    if (gone > 0) await cluster.removeMany(running.slice(-gone));
+    return { startMs: sinceMs - beginMs, sinceMs };
+  }
+
+  /** Waits for the start, and returns when the node first answered: a move excludes start-up and snapshots. */
+  async #timeStart(name: string, started: Promise<unknown>): Promise<number> {
     const isAnswering = async (): Promise<boolean> => {
-      const node = cluster.nodes().find((each) => each.name === name);
+      const node = this.#parts.cluster.nodes().find((each) => each.name === name);
       return node !== undefined && fetchNodeStatus(node.address).then(Boolean, () => false);
     };
     const answering = waitFor(isAnswering, {
@@ -141,18 +153,12 @@ class RingholdSubject implements Subject {
     await Promise.race([answering, started]);
     const sinceMs = performance.now();
     await started;
-    return { node: name, startMs: sinceMs - beginMs, sinceMs };
+    return sinceMs;
   }
 
-  /** Removes the newest node, gracefully or by SIGKILL. */
-  async #removeNewest(step: "remove" | "kill"): Promise<Taken> {
+  async #kill(name: string): Promise<Taken> {
     const { cluster } = this.#parts;
-    const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;
     const beginMs = performance.now();
-    if (step === "remove") {
-      await cluster.remove(name);
-      return { node: name, startMs: 0, sinceMs: beginMs };
-    }
     await cluster.kill(name);
     await cluster.untilDead(name);
     // The other nodes wait for `--dead-grace`, then drop the dead node and re-replicate its data.
@@ -168,7 +174,7 @@ class RingholdSubject implements Subject {
       what: `${name} to be evicted`,
       ...timing,
     });
-    return { node: name, startMs: sinceMs - beginMs, sinceMs };
+    return { startMs: sinceMs - beginMs, sinceMs };
   }
 
   /** Waits until the nodes have deleted their copies of the keys that moved to other nodes. */

@@ -27,14 +27,14 @@ import { endingWithThisProcess } from "../leftovers.ts";
 import { maybeSaveChart } from "../svg.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
-import { checkSteps } from "./check-steps.ts";
 import { describeEnvironment } from "./environment.ts";
 import { percentOf, withProgress } from "./progress.ts";
 import { startRedis, whyRedisUnavailable } from "./redis.ts";
 import { isClean, renderMoves, renderPhases, renderVerdicts } from "./report.ts";
 import { startRinghold } from "./ringhold.ts";
 import { runScenario, type SubjectResult } from "./scenario.ts";
-import { STEPS, type Step, type SubjectOptions } from "./system-under-test.ts";
+import { checkSteps, parseStep, type Step } from "./steps.ts";
+import type { SubjectOptions } from "./system-under-test.ts";
 
 const SUBJECTS = ["ringhold", "redis", "valkey-atomic"] as const;
 type SubjectName = (typeof SUBJECTS)[number];
@@ -65,7 +65,7 @@ async function runWith(args: readonly string[]): Promise<number> {
     return 2;
   }
   const results: SubjectResult[] = [];
-  const { keys, valueBytes, rate, nodes } = settings;
+  const { keys, valueBytes, rate, nodes, zones } = settings;
   const subjects = settings.subjects.filter((name) => canRun(name, settings));
   // With the counts as plain numbers, a child does not repeat a note on how they were read.
   const childArgs = [...args, "--keys", `${keys}`, "--rate", `${rate}`];
@@ -73,7 +73,7 @@ async function runWith(args: readonly string[]): Promise<number> {
     results.push(
       await (subjects.length === 1 ? runSubject(name, settings) : runInChildProcess(name, childArgs)),
     );
-  const title = `${keys} keys of ${valueBytes} bytes, ${rate} calls a second, ${nodes} nodes: ${settings.steps.join(", ")}`;
+  const title = `${keys} keys of ${valueBytes} bytes, ${rate} calls a second, ${nodes} nodes${zones === undefined ? "" : ` in ${zones} zones`}: ${settings.steps.join(", ")}`;
   process.stdout.write(
     settings.isJson
       ? `${JSON.stringify({ environment: describeEnvironment(), settings, results })}\n`
@@ -154,13 +154,14 @@ function readSettings(args: readonly string[]): Settings | undefined {
     keys: { type: "string", default: "1000000" },
     "value-bytes": { type: "string", default: "100" },
     nodes: { type: "string", default: "3" },
+    zones: { type: "string" },
     replicas: { type: "string" },
     copies: { type: "string" },
     rate: { type: "string", default: "2000" },
     steps: { type: "string", default: "add,remove" },
     "quiet-seconds": { type: "string", default: "8" },
     full: { type: "string" },
-    timeout: { type: "string", default: "5" },
+    timeout: { type: "string", default: "1" },
     only: { type: "string", default: SUBJECTS.join(",") },
     svg: { type: "string", default: "rebalance.svg" },
     json: { type: "boolean", default: false },
@@ -171,9 +172,10 @@ function readSettings(args: readonly string[]): Settings | undefined {
       keys: parsePositiveInteger("keys", values.keys),
       valueBytes: parseSize("value-bytes", values["value-bytes"]),
       nodes: parseNodeCount(values.nodes),
+      zones: values.zones === undefined ? undefined : parsePositiveInteger("zones", values.zones),
       copies: parseReplicas(values.replicas ?? values.copies),
       rate: parsePositiveInteger("rate", values.rate),
-      steps: values.steps.split(",").map((step) => oneOf("steps", step.trim(), STEPS)),
+      steps: values.steps.split(",").map(parseStep),
       quietMs: parseSecondsAsMs("quiet-seconds", values["quiet-seconds"]),
       subjects: values.only.split(",").map((name) => oneOf("only", name.trim(), SUBJECTS)),
       svgFile: values.svg,

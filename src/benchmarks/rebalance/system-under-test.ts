@@ -2,6 +2,7 @@
 // client for it. Implemented for Ringhold and for Redis Cluster.
 
 import type { LoadTarget } from "../traffic/load-generator.ts";
+import type { Step } from "./steps.ts";
 
 export interface SubjectOptions {
   readonly nodes: number;
@@ -9,22 +10,15 @@ export interface SubjectOptions {
   readonly valueBytes: number;
   /** Replication factor: `--replicas` for Ringhold; for Redis Cluster, the replicas per master plus one. */
   readonly copies: number;
+  /** The number of zones, to which the nodes are dealt in turn. Ringhold only. @default none */
+  readonly zones?: number | undefined;
   readonly callTimeoutMs: number;
   /** If set, each node has this much memory and snapshots, and the cache is kept full. Ringhold only. */
   readonly fullBytes?: number | undefined;
 }
 
-/**
- * The steps of a scenario. `kill` sends a node SIGKILL and waits until its data is re-replicated. `restart`
- * stops a node gracefully and starts it again.
- */
-export const STEPS = ["add", "remove", "kill", "restart"] as const;
-export type Step = (typeof STEPS)[number];
-
-/** The data moved by one step (adding, removing or killing a node), and how long the move took. */
+/** The data moved by one step (such as adding nodes), and how long the move took. */
 export interface Moved {
-  /** The node that was added or removed. */
-  readonly node: string;
   /** Time from the step's start until keys begin to move: a new node's start-up, or a dead node's timeout. */
   readonly startMs: number;
   /** Time from the start of the move until every key is on all its new replicas. */
@@ -47,7 +41,7 @@ export interface Subject {
   readonly target: LoadTarget;
   /** Whether this system can run the benchmark step. Redis Cluster without replicas cannot lose a node. */
   can(step: Step): boolean;
-  /** Adds, removes or kills a node, and resolves when rebalancing has finished. */
+  /** Takes the step, and resolves when rebalancing has finished. */
   take(step: Step): Promise<Moved>;
   /** Says how far the current step is, such as `40 % copied`. */
   progress(): Promise<string>;

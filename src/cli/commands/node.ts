@@ -50,6 +50,7 @@ export function nodeCommand(): Command {
     withSharedNodeFlags(command)
       .addOption(option("--json", "print the startup message as JSON"))
       // Used by local clusters: the node exits when the process with this pid does.
+      .addOption(new Option("--advertise-redis-port <port>").argParser(integer(1, 65_535)).hideHelp())
       .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
       // Set by `--cores` for its child processes: the node reports to its parent, and stops when that exits.
       .addOption(new Option("--supervised").hideHelp())

@@ -34,9 +34,12 @@ export async function runNode(flags: NodeFlags): Promise<void> {
   const quota = cpuQuota();
   if (hasSmallQuota(quota, flags) && !(await prepareForSmallQuota(flags))) return;
   const onEvent = flags.supervised ? reportCluster : undefined;
-  const server = await openServer({ ...nodeOptions(flags), onEvent }).catch((error: unknown) => {
-    throw toUsageError(error, flags.secretFile);
-  });
+  const hosting = { advertisedRedisPort: flags.advertiseRedisPort };
+  const server = await openServer({ ...nodeOptions(flags), onEvent }, undefined, hosting).catch(
+    (error: unknown) => {
+      throw toUsageError(error, flags.secretFile);
+    },
+  );
   let isStopping = false;
   const stop = (): boolean => {
     if (isStopping) return false;

@@ -63,7 +63,7 @@ test("bench load exits 1 with its client's error when the server refuses the cli
 
 test("bench rebalance prints a result with one replica, despite RINGHOLD_SECRET and an unwritable chart", async () => {
   const flags =
-    "--keys 0.1k --replicas 1 --nodes 1 --steps add --rate 50 --quiet-seconds 100ms --only ringhold --json";
+    "--keys 0.1k --replicas 1 --nodes 1 --steps add --rate 50 --quiet-seconds 100ms --only ringhold --timeout 5 --json";
   const env = { RINGHOLD_SECRET: "the secret of another cluster" };
 
   const { code, stdout, stderr } = await ringhold(["bench", "rebalance", ...flags.split(" "), "--svg", "."], {
@@ -76,6 +76,31 @@ test("bench rebalance prints a result with one replica, despite RINGHOLD_SECRET 
   });
   expect(stderr).toContain("cannot write the chart");
   expect(code).toBe(0);
+});
+
+test("bench rebalance reports each step that changes several nodes in zones", async () => {
+  const flags =
+    "--keys 2000 --steps add:3,remove:3,replace --zones 3 --rate 100 --quiet-seconds 100ms --only ringhold";
+
+  const { stdout } = await ringhold([
+    "bench",
+    "rebalance",
+    ...flags.split(" "),
+    "--timeout",
+    "5",
+    "--json",
+    "--svg",
+    "",
+  ]);
+
+  const [{ phases, verdict }] = JSON.parse(stdout).results;
+  const stats = { failed: 0, missed: 0, p99Ms: expect.any(Number) };
+  expect(phases.filter(({ isMove }: { isMove: boolean }) => isMove)).toMatchObject([
+    { name: "add:3", stats, moved: { keysIdeal: expect.closeTo(3_000, -2) } },
+    { name: "remove:3", stats, moved: { keysIdeal: expect.closeTo(3_000, -2) } },
+    { name: "replace", stats, moved: { keysIdeal: 6_000 } },
+  ]);
+  expect(verdict.lost).toBe(0);
 });
 
 test("bench rebalance names what it skips before it starts a node, and shows its timeout", async () => {

@@ -36,7 +36,7 @@ const untilSafe = (cluster: Cluster) => cluster.call("untilSafe", 120_000);
 
 const EVENTS: Readonly<Record<string, ClusterEvent>> = {
   kill: {
-    begin: (cluster) => cluster.call("kill", VICTIM, "SIGKILL"),
+    begin: (cluster) => cluster.call("kill", [VICTIM], "SIGKILL"),
     end: (cluster) => cluster.call("restart", VICTIM),
   },
   pause: {
@@ -61,14 +61,14 @@ const EVENTS: Readonly<Record<string, ClusterEvent>> = {
   "rolling restart": {
     async begin(cluster) {
       for (const name of (await cluster.call("layout")).names) {
-        await cluster.call("kill", name, "SIGTERM");
+        await cluster.call("kill", [name], "SIGTERM");
         await cluster.call("restart", name);
         await untilSafe(cluster);
       }
     },
   },
-  join: { begin: (cluster) => cluster.call("add").then(() => untilSafe(cluster)) },
-  removal: { begin: (cluster) => cluster.call("remove", VICTIM) },
+  join: { begin: (cluster) => cluster.call("add", 1).then(() => untilSafe(cluster)) },
+  removal: { begin: (cluster) => cluster.call("remove", [VICTIM]) },
 };
 
 async function probe(cluster: Cluster, path: string): Promise<number[]> {

@@ -143,7 +143,7 @@ test("restart in a test cluster keeps every key when there is one replica", asyn
 });
 
 test("ringhold bench rebalance reports on a join and a removal", async (context) => {
-  const words = "bench rebalance --keys 5k --rate 200 --quiet-seconds 1 --only ringhold";
+  const words = "bench rebalance --keys 5k --rate 200 --quiet-seconds 1 --timeout 5 --only ringhold";
 
   assert.match(await new Sandbox(context).ringhold(words), /add.*remove/s);
 });

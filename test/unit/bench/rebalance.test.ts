@@ -3,7 +3,6 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { svgChart, terminalChart } from "../../../src/benchmarks/rebalance/chart.ts";
-import { checkSteps } from "../../../src/benchmarks/rebalance/check-steps.ts";
 import { describeEnvironment } from "../../../src/benchmarks/rebalance/environment.ts";
 import {
   disturbances,
@@ -12,6 +11,7 @@ import {
   renderPhases,
 } from "../../../src/benchmarks/rebalance/report.ts";
 import type { Phase, SubjectResult } from "../../../src/benchmarks/rebalance/scenario.ts";
+import { checkSteps, parseStep } from "../../../src/benchmarks/rebalance/steps.ts";
 import { percentile, Timeline } from "../../../src/benchmarks/rebalance/timeline.ts";
 import type { CallOutcome, LoadResult } from "../../../src/benchmarks/traffic/load-generator.ts";
 import { ROOT } from "../../support/ensure-built.ts";
@@ -148,7 +148,13 @@ describe("The charts", () => {
 
 test.each([
   [{ nodes: 5, steps: ["kill", "kill"] }, "too many kills", { nodes: 7 }],
-  [{ nodes: 2, steps: ["remove", "restart"] }, "would restart the only node", { nodes: 3 }],
+  [{ nodes: 2, steps: ["remove", "restart"] }, "no running node at restart", { nodes: 3 }],
+  [
+    { nodes: 3, steps: ["replace", "remove:3"] },
+    "no running node at remove:3",
+    { steps: ["add:3", "remove:3"] },
+  ],
+  [{ nodes: 33, steps: ["replace"] }, "more than 64 nodes", { nodes: 32 }],
   [{ nodes: 3, steps: ["restart"], fullBytes: 2 ** 28 }, "--full must be over", { keys: 100_000 }],
 ] as const)("checkSteps refuses %j with '%s', but not with %j", (given, message, remedy) => {
   const options = { keys: 1_000_000, valueBytes: 100, copies: 3, ...given };
@@ -156,6 +162,13 @@ test.each([
   expect(() => checkSteps(options)).toThrow(message);
   expect(() => checkSteps({ ...options, ...remedy })).not.toThrow();
 });
+
+test.each(["add:0", "add:", "add:1.5", "kill:2", "replace:3", "grow", ""])(
+  "parseStep refuses %j, and lists the steps",
+  (text) => {
+    expect(() => parseStep(text)).toThrow("add, add:N, remove, remove:N, replace, kill or restart");
+  },
+);
 
 test("describeEnvironment names the version, and no commit of a repository around the package", () => {
   expect(describeEnvironment(join(ROOT, "src"))).toMatch(/; Ringhold \d+\.\d+\.\d+[\w.-]*$/);

@@ -141,11 +141,19 @@ test("joinTable compares copies a second and gives each side's p99, although one
   });
 
   const { rows, summary } = joinTable(
-    { ...noRuns(), Ringhold: [run(750, 3, 24)], Valkey: [run(250, 0.5, 48)] },
+    new Map([
+      ["add", { ...noRuns(), Ringhold: [run(750, 3, 24)], Valkey: [run(250, 0.5, 48)] }],
+      ["replace", { ...noRuns(), Ringhold: [run(900, 3, 99)], Valkey: [run(300, 0.5, 99)] }],
+    ]),
     1,
   );
 
-  expect(rows.map((row) => row[1])).toEqual(["250", "500"]);
+  expect(rows.map((row) => row.slice(0, 3).join())).toEqual([
+    "one node joins,Ringhold,250",
+    "one node joins,Valkey,500",
+    "all nodes are replaced,Ringhold,300",
+    "all nodes are replaced,Valkey,600",
+  ]);
   expect(summary).toEqual([[SUMMARY_LABELS.join, "24 ms", "48 ms"]]);
 });
 

@@ -12,6 +12,7 @@ import { StateDirectory } from "../../../../src/local/state-directory.ts";
 import { startCluster } from "../../../../src/testing/index.ts";
 import { resolveClusterPlan } from "../../../../src/testing/options.ts";
 import { COMMAND, ROOT } from "../../../support/ensure-built.ts";
+import { RawRedis } from "../../../support/raw-redis.ts";
 
 /** Other test files load the machine. The availability tests use the default timeout. */
 const CLIENT = { timeout: 5_000 };
@@ -53,6 +54,58 @@ test("add and remove keep the keys, and update names and url, for running and ki
   expect(cluster).toMatchObject({ names: ["node-3"], url: `ringhold://${address}` });
   expect(store.bytesMax).toBe(8 * 1024 * 1024);
   expect(await cache.get("user:1")).toBe("Ada");
+});
+
+test("add, kill and remove take several nodes, and the loss of a zone loses no key", async () => {
+  await using cluster = await startCluster({ zones: 3, node: { memory: "8mb" } });
+  const cache = await cluster.connect(CLIENT);
+  const keys = Array.from({ length: 200 }, (_, index) => `key ${index}`);
+  await cache.setMany(keys.map((key) => [key, key] as const));
+
+  expect(await cluster.add(3)).toEqual(["node-4", "node-5", "node-6"]);
+  await cluster.untilSafe();
+  const { members } = await cluster.status("node-1");
+  const zone = members.filter((member) => member.zone === "zone-2").map(({ id }) => id);
+  expect(zone.sort()).toEqual(["node-2", "node-5"]);
+  await cluster.kill(zone);
+  expect(await cache.getMany(keys)).toEqual(keys);
+  for (const name of zone) await cluster.restart(name);
+  await cluster.untilSafe();
+  await cluster.remove(["node-1", "node-3"]);
+
+  expect([cluster.names, await cache.getMany(keys)]).toEqual([
+    ["node-2", "node-4", "node-5", "node-6"],
+    keys,
+  ]);
+});
+
+test("add, kill and remove change nothing when an argument is wrong", async () => {
+  await using cluster = await startCluster({ nodes: 2 });
+
+  for (const call of [
+    cluster.add(0),
+    cluster.add(63),
+    cluster.kill([]),
+    cluster.kill(["node-1", "node-9"]),
+  ].map((each) => each.catch((error) => error)))
+    expect(await call).toMatchObject({ code: "ERR_INVALID_ARGUMENT" });
+  await expect(cluster.remove(cluster.names)).rejects.toThrow("no running node would be left");
+
+  expect((await cluster.status("node-1")).members.map(({ liveness }) => liveness)).toEqual([
+    "alive",
+    "alive",
+  ]);
+});
+
+test("node.redisRedirects sends Redis clients to the addresses of redisUrls, which faults affect", async () => {
+  await using cluster = await startCluster({ redis: true, node: { redisRedirects: true } });
+  const addresses = cluster.redisUrls.map((url) => new URL(url).host);
+  const [first] = (await cluster.connect(CLIENT)).locate("key").replicas;
+  const owner = addresses[cluster.names.indexOf(first!)];
+  const redis = await RawRedis.open(addresses.find((address) => address !== owner)!);
+  onTestFinished(() => redis.close());
+
+  await expect.poll(() => redis.ask("GET key"), CLIENT).toMatch(new RegExp(`^-MOVED \\d+ ${owner}\r`));
 });
 
 test("delay lengthens a round trip, under fake timers too", async () => {
@@ -110,6 +163,8 @@ test.each([
   ["nodes", { nodes: 0 }],
   ["redis", { redis: 6379 }],
   ["redis", { node: { redisUnordered: true } }],
+  ["redis", { node: { redisRedirects: true } }],
+  ["zones", { zones: 0 }],
   ["count", { count: 3 }],
   ["memory", { node: { memory: "lots" } }],
   ["listen", { node: { listen: "127.0.0.1:7400" } }],
