@@ -2,24 +2,18 @@
 // so an application can switch between connect-redis and this store without logging its users out.
 
 import { type SessionData, Store } from "express-session";
-import { invalidOption } from "../base/errors.ts";
-import { type Cache, type CacheEntry, CacheError, type ReadOptions, type Ttl } from "../index.ts";
+import type { Cache, Ttl } from "../index.ts";
 import { throwWithoutKey } from "./internal/error-keys.ts";
-import { ExistingSessions } from "./internal/existing-sessions.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { refuseOptions } from "./internal/known-options.ts";
-import { SessionRenewals, toMs } from "./internal/session-renewals.ts";
-import { libraryTtl, SECONDS } from "./internal/ttl.ts";
-
-/** Attempts of `compareAndSet`, after which it fails. Each retry means that another request has saved. */
-const ATTEMPTS_MAX = 100;
-const DAY_SECONDS = 86_400;
-/** Outlasts any cookie. The cache would refuse the TTL of `maxAge: Date.now() + x` as a timestamp. */
-const COOKIE_MS_MAX = 3_650 * DAY_SECONDS * SECONDS;
+import { SessionLifetimes } from "./internal/session-lifetimes.ts";
+import { mergeSession } from "./internal/session-merge.ts";
+import { MARKER_FIELD, SessionOrigins } from "./internal/session-origins.ts";
+import { SessionWriter } from "./internal/session-writer.ts";
 
 export interface RingholdStoreOptions {
   readonly cache: Cache;
-  /** Key prefix. @default "sess:" */
+  /** Key prefix. Stores with the same prefix share their sessions. @default "sess:" */
   readonly prefix?: string | undefined;
   /**
    * TTL of sessions whose cookie has no expiry date: milliseconds, or text such as "12h". As in
@@ -52,12 +46,6 @@ export interface RingholdStoreOptions {
   readonly near?: boolean | undefined;
 }
 
-interface SessionEntry {
-  readonly key: string;
-  readonly value: string;
-  readonly ttl: number;
-}
-
 type Done<T = unknown> = (error?: unknown, result?: T) => void;
 
 /**
@@ -66,17 +54,16 @@ type Done<T = unknown> = (error?: unknown, result?: T) => void;
  *
  * @example
  * ```ts
- * app.use(session({ store: new RingholdStore({ cache }), secret, resave: false, saveUninitialized: false }));
+ * const store = new RingholdStore({ cache, prefix: "sess:" });
+ * app.use(session({ store, secret, resave: false, saveUninitialized: false }));
  * ```
  */
 export class RingholdStore extends Store {
   readonly #view: Cache;
   readonly #sessions: LibraryStore;
-  readonly #renewals: SessionRenewals;
-  readonly #existing = new ExistingSessions();
-  readonly #ttl: number | ((session: SessionData) => number);
-  readonly #isTouchDisabled: boolean;
-  readonly #isTtlDisabled: boolean;
+  readonly #origins = new SessionOrigins();
+  readonly #lifetimes: SessionLifetimes;
+  readonly #writer: SessionWriter;
 
   /** @throws {CacheError} ERR_INVALID_OPTION */
   constructor({
@@ -94,70 +81,90 @@ export class RingholdStore extends Store {
     refuseOptions("RingholdStore", others);
     this.#view = cache.view(prefix);
     this.#sessions = new LibraryStore(cache, prefix, { pinned, near, evictLast: true });
-    this.#renewals = new SessionRenewals(touchAfter);
-    this.#ttl = typeof ttl === "function" ? ttl : resolveTtl(ttl);
-    this.#isTouchDisabled = disableTouch || disableTTL;
-    this.#isTtlDisabled = disableTTL;
+    this.#lifetimes = new SessionLifetimes({ ttl, touchAfter, disableTouch, disableTTL });
+    this.#writer = new SessionWriter(this.#sessions, this.#origins, this.#lifetimes);
   }
 
-  get(id: string): Promise<SessionData | null>;
+  // `None` adds nothing for a caller. But TypeScript reads it as `any` when it checks an override, so a subclass
+  // can use the signatures of express-session, which require a callback and return nothing.
+
+  get<None extends never>(id: string, done?: None): Promise<SessionData | null> | None;
   get(id: string, done?: Done<SessionData | null>): void;
   get(id: string, done?: Done<SessionData | null>): unknown {
-    return answer(this.#get(id), done);
-  }
-
-  /** Stores a session. Does not recreate one that was destroyed after it had been loaded. */
-  set(id: string, session: SessionData): Promise<void>;
-  set(id: string, session: SessionData, done?: Done): void;
-  set(id: string, session: SessionData, done?: Done): unknown {
-    return answer(this.#set(id, session), done);
+    return answer(
+      this.#writer.afterSaves(id, () => this.#get(id)),
+      done,
+    );
   }
 
   /**
-   * Replaces a session for @fastify/session. Fails with the code ENOENT if the session has been destroyed, or
+   * Stores what has changed in a session since this store loaded it, unless it was destroyed meanwhile. Any
+   * other object replaces the session.
+   */
+  set<None extends never>(id: string, session: SessionData, done?: None): Promise<void> | None;
+  set(id: string, session: SessionData, done?: Done): void;
+  set(id: string, session: SessionData, done?: Done): unknown {
+    return answer(
+      this.#writer.save(id, session).then(() => {}),
+      done,
+    );
+  }
+
+  /**
+   * Saves a session for @fastify/session. Fails with the code ENOENT if the session has been destroyed, or
    * no longer has this generation.
    */
-  compareAndSet(id: string, generation: string, session: SessionData): Promise<void>;
+  compareAndSet<None extends never>(
+    id: string,
+    generation: string,
+    session: SessionData,
+    done?: None,
+  ): Promise<void> | None;
   compareAndSet(id: string, generation: string, session: SessionData, done?: Done): void;
   compareAndSet(id: string, generation: string, session: SessionData, done?: Done): unknown {
-    return answer(this.#replace({ id, generation }, session), done);
+    return answer(this.#writer.save(id, session, generation).then(throwUnlessSaved), done);
   }
 
   /** Extends the TTL of an unchanged session. Does not recreate a session that was destroyed elsewhere. */
-  touch(id: string, session: SessionData): Promise<boolean>;
+  touch<None extends never>(id: string, session: SessionData, done?: None): Promise<boolean> | None;
   touch(id: string, session: SessionData, done?: Done): void;
   touch(id: string, session: SessionData, done?: Done): unknown {
-    return answer(this.#touch(id, session), done);
+    return answer(
+      this.#writer.afterSaves(id, () => this.#touch(id, session)),
+      done,
+    );
   }
 
-  destroy(id: string): Promise<boolean>;
+  destroy<None extends never>(id: string, done?: None): Promise<boolean> | None;
   destroy(id: string, done?: Done): void;
   destroy(id: string, done?: Done): unknown {
-    this.#renewals.forget(id);
-    return answer(this.#sessions.delete(id), done);
+    return answer(
+      this.#writer.afterSaves(id, () => this.#sessions.delete(id)),
+      done,
+    );
   }
 
   /** Deletes all sessions. */
-  clear(): Promise<void>;
+  clear<None extends never>(done?: None): Promise<void> | None;
   clear(done?: Done): void;
   clear(done?: Done): unknown {
     return answer(this.#sessions.clear(), done);
   }
 
-  length(): Promise<number>;
+  length<None extends never>(done?: None): Promise<number> | None;
   length(done?: Done<number>): void;
   length(done?: Done<number>): unknown {
     return answer(this.#view.size(), done);
   }
 
-  ids(): Promise<string[]>;
+  ids<None extends never>(done?: None): Promise<string[]> | None;
   ids(done?: Done<string[]>): void;
   ids(done?: Done<string[]>): unknown {
     return answer(this.#sessions.keys(), done);
   }
 
   /** Returns all sessions with their ids. They must fit into memory. */
-  all(): Promise<(SessionData & { id: string })[]>;
+  all<None extends never>(done?: None): Promise<(SessionData & { id: string })[]> | None;
   all(done?: Done<(SessionData & { id: string })[]>): void;
   all(done?: Done<(SessionData & { id: string })[]>): unknown {
     return answer(this.#all(), done);
@@ -168,130 +175,42 @@ export class RingholdStore extends Store {
     ...[request, data]: Parameters<Store["createSession"]>
   ): ReturnType<Store["createSession"]> {
     const session = super.createSession(request, data);
-    return this.#existing.has(session.id, data) ? this.#existing.add(session.id, session) : session;
+    return Object.defineProperty(session, MARKER_FIELD, { enumerable: false });
   }
 
   async #get(id: string): Promise<SessionData | null> {
-    const session = sessionOf((await this.#read(id))?.value);
-    return session && this.#existing.add(id, session);
-  }
-
-  async #set(id: string, session: SessionData): Promise<void> {
-    this.#renewals.forget(id);
-    const entry = { key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) };
-    await this.#sessions.saveSession(entry, this.#existing.has(id, session) ? { ifPresent: true } : {});
-    // A request can save its new session twice. A program's own object may be a template for new sessions.
-    if ("save" in session) this.#existing.add(id, session);
+    const entry = await this.#sessions.getEntry<string>(id);
+    return entry === undefined ? null : this.#origins.load(id, entry);
   }
 
   async #touch(id: string, session: SessionData): Promise<boolean> {
-    const ttlMs = this.#ttlOf(session);
-    if (!this.#isRenewalDue(id, ttlMs)) return true;
-    return this.#sessions.touch(id, ttlMs + this.#renewals.marginOf(ttlMs));
-  }
-
-  #isRenewalDue(id: string, ttlMs: number): boolean {
-    return !this.#isTouchDisabled && this.#renewals.maybeBegin(id, ttlMs);
-  }
-
-  async #read(id: string, options?: ReadOptions): Promise<CacheEntry<string> | undefined> {
-    const entry = await this.#sessions.getEntry<string>(id, options);
-    this.#renewals.noteExpiry(id, entry?.expiresAt);
-    return entry;
-  }
-
-  async #replace(
-    { id, generation }: Record<"id" | "generation", string>,
-    session: SessionData,
-  ): Promise<void> {
-    const entry = { key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) };
-    const keepsGeneration = generationOf(session, id) === generation;
-    /** The session as the previous attempt read it from a quorum. */
-    let previous: string | undefined;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const read = attempt === 0 ? undefined : "quorum";
-      const held = await this.#read(id, { read, near: false });
-      if (held === undefined || generationOf(sessionOf(held.value), id) !== generation) {
-        // One replica can lag, and ENOENT logs the user out.
-        if (read === undefined) continue;
-        throw Object.assign(new Error("The session has been destroyed or regenerated"), { code: "ENOENT" });
-      }
-      // @fastify/session has no `touch`: it saves an unchanged session with a later cookie.
-      const isRenewal = withoutExpiry(held.value) === withoutExpiry(entry.value);
-      if (isRenewal && !this.#isRenewalDue(id, entry.ttl)) return;
-      const saved = isRenewal ? withMargin(entry, this.#renewals.marginOf(entry.ttl)) : entry;
-      // Of concurrent saves the last wins, so this one can count as overwritten. Otherwise n parallel
-      // requests of one browser would need n rounds.
-      const isOverwritten = previous !== undefined && (held.value !== previous || held.value === saved.value);
-      if (
-        (keepsGeneration && isOverwritten) ||
-        (await this.#sessions.saveSession(saved, { ifVersion: held.version }))
-      )
-        return;
-      if (read !== undefined) previous = held.value;
-    }
-    throw new CacheError("ERR_CONFLICT", "Cannot save the session: other requests keep changing it", {
-      applied: "no",
-    });
+    const lifetimes = this.#lifetimes;
+    const origin = this.#origins.of(id, session);
+    if (!lifetimes.isRenewalDue(lifetimes.ttlOf(session, session.cookie), origin?.entry?.expiresAt))
+      return true;
+    // Another request may have renewed the session, or changed its lifetime.
+    const held = await this.#sessions.getEntry<string>(id, { near: false });
+    if (held === undefined) return false;
+    const texts = [origin?.text ?? held.value, JSON.stringify(session), held.value];
+    const [base, own, stored] = texts.map((text) => JSON.parse(text));
+    const ttlMs = lifetimes.ttlOf(session, mergeSession({ base, own, stored }).cookie);
+    if (!lifetimes.isRenewalDue(ttlMs, held.expiresAt)) return true;
+    return this.#sessions.touch(id, ttlMs + lifetimes.marginOf(ttlMs));
   }
 
   async #all(): Promise<(SessionData & { id: string })[]> {
     const ids = await this.#sessions.keys();
     const texts = await this.#sessions.getMany<string>(ids);
-    return texts.flatMap((text, index) => {
-      const session = sessionOf(text);
-      const id = ids[index]!;
-      return session === null ? [] : [this.#existing.add(id, { ...session, id })];
+    return ids.flatMap((id, index) => {
+      const text = texts[index];
+      return text === undefined ? [] : [this.#origins.add({ ...JSON.parse(text), id }, { id, text })];
     });
   }
-
-  /** Returns the time until the cookie expires (0 if it has), or the default TTL if it has no expiry date. */
-  #ttlOf(session: SessionData): number {
-    if (this.#isTtlDisabled) return Number.POSITIVE_INFINITY;
-    if (typeof this.#ttl === "function") return this.#ttl(session) * SECONDS;
-    const { expires } = session.cookie ?? {};
-    if (expires === undefined || expires === null) return this.#ttl;
-    return Math.min(COOKIE_MS_MAX, Math.max(0, new Date(expires).getTime() - Date.now()));
-  }
 }
 
-function resolveTtl(ttl: Ttl | undefined): number {
-  // In connect-redis, a number is seconds. Sessions of 86400 ms would log everybody out after a minute.
-  if (
-    typeof ttl === "number" &&
-    ttl < Number.MAX_SAFE_INTEGER &&
-    (ttl % SECONDS > 0 || (ttl % DAY_SECONDS === 0 && ttl % 60_000 > 0))
-  )
-    throw invalidOption("ttl", `text with a unit, such as "${ttl}s" or "${ttl}ms"`, ttl);
-  const ttlMs = toMs((typeof ttl === "string" ? libraryTtl(ttl, SECONDS) : ttl) || DAY_SECONDS * SECONDS);
-  if (!(ttlMs > 0)) throw invalidOption("ttl", 'a duration such as "12h"', ttl);
-  return ttlMs;
-}
-
-/** Extends the stored cookie too, because @fastify/session ends a session by that date. */
-function withMargin(entry: SessionEntry, marginMs: number): SessionEntry {
-  const session = JSON.parse(entry.value) as SessionData;
-  const { expires, originalMaxAge } = session.cookie;
-  if (expires && originalMaxAge) session.cookie.expires = new Date(new Date(expires).getTime() + marginMs);
-  return { key: entry.key, value: JSON.stringify(session), ttl: entry.ttl + marginMs };
-}
-
-function sessionOf(text: string | undefined): SessionData | null {
-  return text === undefined ? null : (JSON.parse(text) as SessionData);
-}
-
-function withoutExpiry(text: string): string {
-  const session = JSON.parse(text) as SessionData;
-  return JSON.stringify({
-    ...session,
-    cookie: { ...session.cookie, expires: undefined, originalExpires: undefined },
-  });
-}
-
-/** A session that an earlier @fastify/session or express-session stored has its ID as its generation. */
-function generationOf(session: object | null, id: string): string {
-  const marked = session as { readonly __fastifySessionMetadata?: { readonly generation?: string } } | null;
-  return marked?.__fastifySessionMetadata?.generation ?? id;
+function throwUnlessSaved(isSaved: boolean): void {
+  if (!isSaved)
+    throw Object.assign(new Error("The session has been destroyed or regenerated"), { code: "ENOENT" });
 }
 
 /** Returns no promise beside a callback, because `util.promisify` warns of that. */

@@ -8,7 +8,7 @@ const PREVIOUS = join(import.meta.dirname, "previous");
 /** The specs of libraries that have a previous major version. */
 const WITH_PREVIOUS = [
   ...["apollo", "express-session", "keyv", "keyv-suite"],
-  ...["manual", "next", "opentelemetry", "prefixes", "rate-limit", "unstorage"],
+  ...["manual", "next", "opentelemetry", "prefixes", "rate-limit", "session-changes", "unstorage"],
 ].map((name) => `${name}.spec.mjs`);
 
 /** Resolves packages in previous/ first, and then in this folder. */

@@ -1,0 +1,162 @@
+// Saves the changes of each request to its session, by compare-and-set. Saves of one session that arrive during
+// a write form one batch. Otherwise n parallel requests of one browser would need n rounds each.
+
+import type { SessionData } from "express-session";
+import { type CacheEntry, CacheError } from "../../index.ts";
+import type { LibraryStore } from "./key-value-store.ts";
+import type { SessionLifetimes } from "./session-lifetimes.ts";
+import { mergeSession } from "./session-merge.ts";
+import type { SessionOrigins } from "./session-origins.ts";
+
+/** Attempts of a batch, after which it fails. Each retry means that another process has saved. */
+const ATTEMPTS_MAX = 100;
+
+interface Save {
+  readonly session: SessionData;
+  /** The session's JSON at the time of the call. */
+  readonly text: string;
+  /** The generation that @fastify/session requires of the stored session. */
+  readonly generation: string | undefined;
+}
+
+interface Batch {
+  /** Takes further saves until the write begins and empties it. */
+  readonly waiting: Save[];
+  readonly applied: Promise<readonly Save[]>;
+}
+
+/** The result of applying a batch to an entry. */
+interface Outcome {
+  readonly stored: SessionData | undefined;
+  readonly applied: readonly Save[];
+}
+
+export class SessionWriter {
+  readonly #sessions: LibraryStore;
+  readonly #origins: SessionOrigins;
+  readonly #lifetimes: SessionLifetimes;
+  /** The latest batch of each session that is being saved. */
+  readonly #batches = new Map<string, Batch>();
+
+  constructor(sessions: LibraryStore, origins: SessionOrigins, lifetimes: SessionLifetimes) {
+    this.#sessions = sessions;
+    this.#origins = origins;
+    this.#lifetimes = lifetimes;
+  }
+
+  /** Returns false if the session that the request loaded has been destroyed, or has another generation. */
+  async save(id: string, session: SessionData, generation?: string): Promise<boolean> {
+    const save = { session, text: JSON.stringify(session), generation };
+    let batch = this.#batches.get(id);
+    if (batch?.waiting.length) batch.waiting.push(save);
+    else {
+      const waiting = [save];
+      batch = { waiting, applied: this.afterSaves(id, () => this.#write(id, waiting.splice(0))) };
+      this.#batches.set(id, batch);
+    }
+    try {
+      return (await batch.applied).includes(save);
+    } finally {
+      if (this.#batches.get(id) === batch) this.#batches.delete(id);
+    }
+  }
+
+  /** Runs `call` once the earlier saves of this session have settled, as a request need not await its own. */
+  afterSaves<T>(id: string, call: () => Promise<T>): Promise<T> {
+    return this.#batches.get(id)?.applied.then(call, call) ?? call();
+  }
+
+  /** Returns the saves that took effect. */
+  async #write(id: string, saves: readonly Save[]): Promise<readonly Save[]> {
+    const first = saves[0]!; // A batch begins with a save.
+    const origin = this.#origins.of(id, first.session);
+    // `set` always writes, so it first assumes that nothing has changed since its request loaded the session.
+    const isKnown = first.generation === undefined && (origin === undefined || origin.entry !== undefined);
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const read = attempt === 0 ? undefined : "quorum";
+      const held =
+        attempt === 0 && isKnown
+          ? origin?.entry
+          : await this.#sessions.getEntry<string>(id, { read, near: false });
+      const outcome = this.#apply(id, saves, held);
+      const { applied } = outcome;
+      // One replica can lag, and a refusal logs the user out.
+      if (applied.length < saves.length && attempt === 0) continue;
+      if (!(await this.#store(id, outcome, held))) continue;
+      // A request can save its new session twice. A program's own object may be a template for new sessions.
+      for (const { session, text } of applied)
+        if ("save" in session || this.#origins.of(id, session)) this.#origins.add(session, { id, text });
+      return applied;
+    }
+    throw new CacheError("ERR_CONFLICT", "Cannot save the session: other requests keep changing it", {
+      applied: "no",
+    });
+  }
+
+  #apply(id: string, saves: readonly Save[], held: CacheEntry<string> | undefined): Outcome {
+    let stored = held && parse(held.value);
+    const applied: Save[] = [];
+    const bases = new Map<object, string>();
+    for (const save of saves) {
+      const { session, text, generation } = save;
+      const base = bases.get(session) ?? this.#origins.of(id, session)?.text;
+      if (generation !== undefined && generationOf(stored, id) !== generation) continue;
+      if (base === undefined) stored = parse(text);
+      else if (stored === undefined) continue;
+      else stored = mergeSession({ base: parse(base), own: parse(text), stored });
+      bases.set(session, text);
+      applied.push(save);
+    }
+    return { stored, applied };
+  }
+
+  /** Returns false if the entry has changed since `held` was read. */
+  async #store(
+    id: string,
+    { stored, applied }: Outcome,
+    held: CacheEntry<string> | undefined,
+  ): Promise<boolean> {
+    const last = applied.at(-1);
+    if (stored === undefined || last === undefined) return true;
+    const ttlMs = this.#lifetimes.ttlOf(last.session, stored.cookie);
+    // @fastify/session has no `touch`: it saves an unchanged session with a later cookie.
+    const isRenewal =
+      held !== undefined &&
+      applied.every(({ generation }) => generation !== undefined) &&
+      withoutExpiry(parse(held.value)) === withoutExpiry(stored);
+    if (isRenewal && !this.#lifetimes.isRenewalDue(ttlMs, held.expiresAt)) return true;
+    const marginMs = isRenewal ? this.#lifetimes.marginOf(ttlMs) : 0;
+    const value = JSON.stringify(isRenewal ? withMargin(stored, marginMs) : stored);
+    return this.#sessions.saveSession(
+      { key: id, value, ttl: ttlMs + marginMs },
+      held && { ifVersion: held.version },
+    );
+  }
+}
+
+function parse(text: string): SessionData {
+  return JSON.parse(text) as SessionData;
+}
+
+/** Extends the stored cookie too, because @fastify/session ends a session by that date. */
+function withMargin(session: SessionData, marginMs: number): SessionData {
+  const { expires, originalMaxAge } = session.cookie;
+  if (!(expires && originalMaxAge)) return session;
+  return {
+    ...session,
+    cookie: { ...session.cookie, expires: new Date(new Date(expires).getTime() + marginMs) },
+  };
+}
+
+function withoutExpiry(session: SessionData): string {
+  const cookie = { ...session.cookie, expires: undefined, originalExpires: undefined };
+  return JSON.stringify({ ...session, cookie });
+}
+
+/** A session that an earlier @fastify/session or express-session stored has its ID as its generation. */
+function generationOf(session: object | undefined, id: string): string | undefined {
+  const marked = session as
+    | { readonly __fastifySessionMetadata?: { readonly generation?: string } }
+    | undefined;
+  return marked && (marked.__fastifySessionMetadata?.generation ?? id);
+}
