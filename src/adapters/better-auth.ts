@@ -14,12 +14,10 @@ import { refuseOptions } from "./internal/known-options.ts";
 const RATE_LIMIT_SEPARATOR = "|";
 /** Begins the key that Better Auth writes before it deletes a user's sessions. */
 const REVOCATION = "revoked-sessions-before-";
-/** Begins the value of a session. Plugins store other values, such as API keys, which must stay pinned. */
-const SESSION = '{"session":';
 /** The first version that counts requests with `increment`. */
 const VERSION_MIN = "1.6.17";
-/** Better Auth reads a session directly before it changes it, so only the latest reads matter. */
-const LOADED_SESSIONS_MAX = 16_384;
+/** Better Auth reads a session directly before it changes it, so only the latest calls matter. */
+const KNOWN_KEYS_MAX = 16_384;
 
 export interface SecondaryStorageOptions {
   /** Key prefix. Each application that shares a cluster needs its own. @default "auth:" */
@@ -40,7 +38,7 @@ export interface SecondaryStorage {
  *
  * @example
  * ```ts
- * const auth = betterAuth({ database, secondaryStorage: secondaryStorage(cache) });
+ * const auth = betterAuth({ database, secondaryStorage: secondaryStorage(cache, { prefix: "auth:" }) });
  * ```
  */
 export function secondaryStorage(
@@ -52,26 +50,29 @@ export function secondaryStorage(
   const store = new LibraryStore(evictable);
   const sessions = new LibraryStore(cache, prefix, { pinned: true, evictLast: true });
   const counters = new Counters(evictable);
-  const loaded = new LRUCache<string, true>({ max: LOADED_SESSIONS_MAX });
+  /** The keys that this process has seen to exist. */
+  const known = new LRUCache<string, true>({ max: KNOWN_KEYS_MAX });
   const reportOutdated = failureReporter(`Upgrade Better Auth to ${VERSION_MIN} or later`);
   return withoutKeysInErrors({
     async get(key) {
       const value = await store.get(key);
-      if (typeof value === "string" && value.startsWith(SESSION)) loaded.set(key, true);
+      if (value !== undefined) known.set(key, true);
       return value ?? null;
     },
     getAndDelete: async (key) => (await store.take(key)) ?? null,
     async set(key, value, ttl) {
       const entry = { key, value, ttl: ttl ? ttl * 1000 : Number.POSITIVE_INFINITY };
+      const fields = fieldsOf(value);
       if (key.startsWith("verification:")) await store.set(entry);
       else if (key.startsWith(REVOCATION))
         await sessions
           .set(entry)
           .catch((error) => (isFull(error) ? store.set(entry) : Promise.reject(error)));
-      // A request that was in flight during a sign-out must not bring the session back.
-      else if (value.startsWith(SESSION))
-        await sessions.saveSession(entry, loaded.has(key) ? { ifPresent: true } : {});
-      else if (key.includes(RATE_LIMIT_SEPARATOR) && value.includes('"lastRequest":')) {
+      else if ("session" in fields && "user" in fields) {
+        // A request that was in flight during a sign-out must not bring the session back.
+        await sessions.saveSession(entry, known.has(key) ? { ifPresent: true } : {});
+        known.set(key, true);
+      } else if (key.includes(RATE_LIMIT_SEPARATOR) && "lastRequest" in fields) {
         reportOutdated("its rate limiter can end the process while the cache is down");
         await store.set(entry);
       } else await sessions.set(entry);
@@ -90,6 +91,15 @@ export function secondaryStorage(
       await store.delete(key);
     },
   });
+}
+
+/** Better Auth stores its records as JSON. Plugins may store any text. */
+function fieldsOf(value: string): object {
+  try {
+    return Object(JSON.parse(value));
+  } catch {
+    return {};
+  }
 }
 
 /** The keys are session and verification tokens. */
