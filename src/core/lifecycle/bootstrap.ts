@@ -40,7 +40,7 @@ const FORMER_MS_MAX = 10_000;
 const OVER_SPACING_MS = 1_000;
 
 /** Members dial a missing seed every `healIntervalMs` and a tenth. The rest is for the handshake. */
-const CALLED_WITHIN_INTERVALS = 1.25;
+export const CALLED_WITHIN_INTERVALS = 1.25;
 
 export interface BootstrapParts {
   readonly options: NodeCoreOptions;

@@ -3,6 +3,7 @@
 import { afterAll, afterEach, expect, test, vi } from "vitest";
 import { ClockSkewMonitor } from "../../../../src/core/liveness/clock-skew-monitor.ts";
 import { NodeCore } from "../../../../src/core/node-core.ts";
+import { connect } from "../../../../src/index.ts";
 import { findFreePorts } from "../../../../src/local/free-port.ts";
 import type { NodeOptions } from "../../../../src/server/options.ts";
 import { RawRedis } from "../../../support/raw-redis.ts";
@@ -27,6 +28,19 @@ test("PING is answered at once, and GET once its node has found the cluster", as
   await startSeed();
 
   expect(await reply).toBe("$-1\r\n");
+});
+
+test("a node without seeds takes the first write of each client that has connected", async () => {
+  const [listen, address] = (await findFreePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const starting = start({ listen, redis: address });
+  const redis = closedLater(await vi.waitFor(() => RawRedis.open(address!), { timeout: 60_000 }));
+
+  const reply = redis.ask("set a 1");
+  await using cache = await connect(`ringhold://${listen}`, { connectTimeout: 60_000 });
+
+  expect(await cache.set("b", 1)).toBe(true);
+  expect(await reply).toBe("+OK\r\n");
+  await starting;
 });
 
 test("SET PX gets the right TTL when its node has a ring before it has corrected its clock", async () => {
