@@ -15,6 +15,7 @@ import {
 import {
   asPinned,
   bareValue,
+  EVICTED_LAST_HEADER,
   hasMetadata,
   isNegativeOrPlaceholder,
   keptUntil,
@@ -159,7 +160,9 @@ function increment(
   const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
   // Adding 0 turns a sum of -0 into 0.
   const number = { value: utf8Bytes(String(sum + 0)), format: VALUE_FORMAT.number };
-  const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: metadata }, number);
+  // Only Redis commands ask for integers, and their message has no room for metadata.
+  const header = integersOnly ? EVICTED_LAST_HEADER : metadata;
+  const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: header }, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;
   return { type: "write", outcome: sum + 0, value, format, expiresAt };
 }

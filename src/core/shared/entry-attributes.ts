@@ -17,6 +17,9 @@ import {
   withMetadata,
 } from "./entry-metadata.ts";
 
+/** A value up to this size that is set only if absent may be a lock's token, and is evicted last. */
+export const TOKEN_BYTES_MAX = 256;
+
 export type Attributes = Required<Pick<Metadata, "staleMs" | "tags" | "isPinned" | "isEvictedLast">>;
 
 export const NO_ATTRIBUTES: Attributes = Object.freeze({

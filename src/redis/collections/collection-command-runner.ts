@@ -126,7 +126,7 @@ export class CommandKeys {
     const value = this.#call.keyspace.drafts?.save(key, collection) ?? collection.encode().value;
     const format = VALUE_FORMAT.msgpack;
     const entry = this.#entries.get(key)!; // all key arguments were read
-    const attributes = entry.found ? entry.attributes : evictedLast(key);
+    const attributes = entry.found || collection.kind === "hash" ? entry.attributes : evictedLast(key);
     this.writes.set(key, {
       type: "put",
       format,
@@ -222,8 +222,9 @@ export function nativeEdit(
   by = 0,
 ): NativeEdit {
   const members = "type" in target ? packSelection(kind, target, 0) : packRecords(kind, target);
+  const metadata = kind === "hash" ? undefined : EVICTED_LAST_HEADER;
   return {
-    edit: { type: "edit", operation, members, by, ttlMs: 0, metadata: EVICTED_LAST_HEADER },
+    edit: { type: "edit", operation, members, by, ttlMs: 0, metadata },
     reply: (result) => result,
   };
 }

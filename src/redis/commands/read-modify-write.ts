@@ -22,7 +22,7 @@ export type StoredEntry = Pick<GetReply, "value" | "format" | "expiresAt">;
 type NewEntry = Pick<Entry, "value" | "format" | "expiresAt"> & Pick<Attributed, "attributes">;
 
 /** The result of an edit: the reply, and the entry to write before replying, if any. */
-interface Edit {
+export interface Edit {
   readonly reply: Reply;
   readonly write?: NewEntry;
 }

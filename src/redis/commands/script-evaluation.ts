@@ -4,6 +4,7 @@
 // The scripts that wait behind it for the same keys travel to the thread with it, as a chain. Each runs on
 // the entries as the one before left them, and finds its result ready when its turn comes.
 
+import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { nextTurn } from "../../io/time/real-timers.ts";
 import type { AtomicRun } from "../atomic/optimistic-commit.ts";
 import type { Call } from "../calls/command-call.ts";
@@ -150,7 +151,8 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
     let count = 0;
     for (const [key, entry] of result.writeSet) {
       if (++count % WRITES_PER_TURN === 0) await nextTurn();
-      const attributes = entry.attributes ?? lockAttributes(key, entry.value);
+      const isString = entry.format !== VALUE_FORMAT.msgpack;
+      const attributes = entry.attributes ?? (isString ? lockAttributes(key, entry.value) : undefined);
       const put = { type: "put", ...entry, attributes, condition: "none", ifVersion: 0 } as const;
       await ask((waiter) => view.write(key, put, waiter));
     }

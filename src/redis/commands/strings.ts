@@ -6,7 +6,7 @@ import { isLongKey } from "../../io/long-redis-keys.ts";
 import { readSnapshot } from "../atomic/snapshot-read.ts";
 import { type Call, callAll, forAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
-import { lockAttributes } from "../keyspace/evicted-last.ts";
+import { evictedLast, lockAttributes } from "../keyspace/evicted-last.ts";
 import { failureOf } from "../keyspace/fan-out.ts";
 import type { Answer, Keyspace, Waiter } from "../keyspace/keyspace.ts";
 import type { Attributed } from "../keyspace/stored-content.ts";
@@ -23,7 +23,7 @@ import { deadlineOf, type ExpiryUnit, expiryUnit } from "../protocol/expiry.ts";
 import { addDecimals, formatDecimal, isInt64, parseDecimal, parseInt64 } from "../protocol/numbers.ts";
 import { bytesOf, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { formatOf, NO_BYTES, stringOf } from "../protocol/values.ts";
-import { edit, editAnyType, keepingTtl, type StoredEntry } from "./read-modify-write.ts";
+import { type Edit, edit, editAnyType, keepingTtl, type StoredEntry } from "./read-modify-write.ts";
 
 function setOf(value: Uint8Array, condition: "none" | "present" = "none"): Change {
   return { type: "set", value, format: formatOf(value), ttlMs: 0, condition, ifVersion: 0 };
@@ -232,7 +232,8 @@ function add(by: (call: Call) => bigint): KeyHandler {
   return (call, context) => {
     const key = call.key(1);
     const increment = by(call);
-    const asEdit = () => edit(call, context, key, (stored) => decideAdd(stored, increment));
+    const asEdit = () =>
+      edit(call, context, key, (stored) => asCounter(key, stored, decideAdd(stored, increment)));
     if (!Number.isSafeInteger(Number(increment)) || isLongKey(key)) return asEdit();
     const change = { type: "increment", by: Number(increment), ttlMs: 0, integersOnly: true } as const;
     call.keyspace.write(key, change, {
@@ -257,6 +258,11 @@ function decideAdd(stored: StoredEntry | undefined, by: bigint) {
   return { reply: sum, write: keepingTtl(stored, Buffer.from(String(sum)), format) };
 }
 
+/** Has a new counter evicted last. */
+function asCounter(key: string, stored: StoredEntry | undefined, { reply, write }: Required<Edit>): Edit {
+  return { reply, write: stored === undefined ? { ...write, attributes: evictedLast(key) } : write };
+}
+
 function negatedArgument(call: Call): bigint {
   const value = call.integer(2);
   if (!isInt64(-value)) throw new CommandError("ERR decrement would overflow");
@@ -274,7 +280,8 @@ const incrbyfloat: KeyHandler = (call, context) => {
     if (by === "infinite" || current === "infinite")
       throw new CommandError("ERR increment would produce NaN or Infinity");
     const sum = formatDecimal(addDecimals(current, by));
-    return { reply: sum, write: keepingTtl(stored, Buffer.from(sum), VALUE_FORMAT.text) };
+    const write = keepingTtl(stored, Buffer.from(sum), VALUE_FORMAT.text);
+    return asCounter(key, stored, { reply: sum, write });
   });
 };
 

@@ -2,14 +2,13 @@
 // indexes by which they flush a tag. A command does not say what its key is for, so its form decides. A full
 // node evicts these last:
 //
-// - Every collection. Whether it will get a TTL is unknown when it is created, and indexes often get one.
+// - Sets, sorted sets and lists. Whether one will get a TTL is unknown when it is created, and indexes often
+//   get one. Hashes are mostly cached objects, which would crowd out the rest.
+// - Counters.
 // - Short strings that are set only if absent, or by a script. That is how locks are taken and extended.
 
-import { type Attributes, NO_ATTRIBUTES } from "../../core/shared/entry-attributes.ts";
+import { type Attributes, NO_ATTRIBUTES, TOKEN_BYTES_MAX } from "../../core/shared/entry-attributes.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
-
-/** A longer string is a cached value and no lock's token. Many of them would crowd out the locks. */
-const TOKEN_BYTES_MAX = 256;
 
 const EVICTED_LAST: Attributes = Object.freeze({ ...NO_ATTRIBUTES, isEvictedLast: true });
 

@@ -65,7 +65,7 @@ test("a full cache keeps locks and tag indexes while it evicts cached values", a
     script: () => redis.eval("redis.call('set', KEYS[1], 'token', 'PX', 600000)", 1, "script"),
     SADD: () => redis.pipeline().sadd("SADD", "page").expire("SADD", 600).exec(),
     ZADD: () => redis.multi().zadd("ZADD", 1, "page").set("page", "v").exec(),
-    HSET: () => redis.hset("HSET", "page", "tags"),
+    INCR: () => redis.incr("INCR"),
     RENAME: () => redis.pipeline().sadd("draft", "page").rename("draft", "RENAME").exec(),
   };
   for (const write of Object.values(kept)) await write();
