@@ -16,15 +16,16 @@ import { assert } from "../../base/assert.ts";
 import { DEAD, sizeAt } from "./record-layout.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** IDs of the segment queues. Only values in `SMALL` and `MAIN` (S3-FIFO) and in `LAST` are evicted. */
+/** IDs of the segment queues. Only values in the small and main queues are evicted (`eviction-order.ts`). */
 export const PINNED = 1;
 export const SMALL = 2;
 export const MAIN = 3;
 export const TOMBSTONES = 4;
 export const TRANSACTIONS = 5;
 export const LOCKS = 6;
-export const LAST = 7;
-const QUEUE_COUNT = 8;
+export const LAST_SMALL = 7;
+export const LAST_MAIN = 8;
+const QUEUE_COUNT = 9;
 export type Queue =
   | typeof PINNED
   | typeof SMALL
@@ -32,7 +33,8 @@ export type Queue =
   | typeof TOMBSTONES
   | typeof TRANSACTIONS
   | typeof LOCKS
-  | typeof LAST;
+  | typeof LAST_SMALL
+  | typeof LAST_MAIN;
 
 /** Words in a CPU cache line. */
 const LINE_WORDS = 16;
@@ -168,6 +170,12 @@ export class SegmentLog {
   /** How many segments were appended to any queue after this one. */
   ageOf(segment: number): number {
     return this.#lastRank - this.#ranks[segment]!;
+  }
+
+  /** The least age of the segment's records, which came before the next segment of its queue began. */
+  ageOfNewestIn(segment: number): number {
+    const newer = this.#newer[segment]!;
+    return newer === NONE ? 0 : this.ageOf(newer);
   }
 
   isClosed(segment: number): boolean {

@@ -5,18 +5,9 @@
 // - Compaction: the live records move to a receiving segment of the same queue and about the
 //   same age, which frees the dead bytes. Preferred when it frees enough, because eviction lowers the hit
 //   ratio.
-// - Eviction by S3-FIFO (Yang et al., SOSP 2023): the victim is the oldest segment of the small queue while
-//   that holds over a tenth of both queues, otherwise of the main queue. Used values move to the main queue.
-//   The rest are evicted, and the ghost queue remembers those evicted from the small queue. The queues of
+// - Eviction by S3-FIFO, of the segment that `eviction-order.ts` names: used values move to the main queue.
+//   The rest are evicted, and the ghost queue remembers those evicted from a small queue. The queues of
 //   pinned entries, locks and transactions are only ever compacted.
-//
-// In the paper, only new arrivals push values out of the main queue. Values that nobody reads would then stay
-// for good while no new value is read soon after its write. So the main queue also gets a turn now and then.
-// That turn spares a segment until the store's size was written after it: LRU would keep its values as long.
-//
-// Values that cannot be loaded again, such as sessions, have a third queue. It works like the main queue, but
-// gets a turn only while it holds most of the evictable bytes. Unlike pinning, that needs no quota and fails
-// no write. A flood of such values displaces no pinned entry, and leaves room for ordinary values.
 //
 // A load is stored only over its placeholder, which nobody reads. So a recent one goes round the small queue
 // again: otherwise the first rows of a list would evict the placeholders of the others. Loads that find
@@ -25,24 +16,13 @@
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
 import { assert } from "../../base/assert.ts";
+import { EvictionOrder, SMALL_SHARE } from "./eviction-order.ts";
 import { GhostQueue } from "./ghost-queue.ts";
 import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
-import { FIRST_OFFSET, LAST, MAIN, NONE, SMALL, TOMBSTONES } from "./segment-log.ts";
+import { FIRST_OFFSET, LAST_MAIN, LAST_SMALL, MAIN, NONE, SMALL, TOMBSTONES } from "./segment-log.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** The share of ordinary values' bytes in S3-FIFO's small (probationary) queue. */
-const SMALL_SHARE = 0.1;
-/**
- * The values that are evicted last stay while they take at most this share of the evictable bytes. With much
- * more, a flood of them would make an ordinary value miss right after its write.
- */
-const LAST_SHARE = 0.75;
-/**
- * The slowest pace of eviction in the main queue: its present size, while the small queue evicts this many
- * times the store's contents. With half as many, a small store loses two points of hit ratio.
- */
-const TURNOVERS_PER_PASS_MAX = 8;
 /** Compaction starts when this share of the log's bytes belongs to deleted or overwritten records. */
 const DEAD_SHARE_MIN = 0.1;
 /** Compact a segment only if this share of it is reclaimable. A smaller gap may be just its unused tail. */
@@ -89,13 +69,12 @@ export class SegmentReclaimer {
   readonly #pool: SegmentPool;
   readonly #handlers: ReclaimerHandlers;
   readonly ghosts = new GhostQueue();
+  readonly order: EvictionOrder;
 
   #victim = NONE;
   #birth = 0;
   #offset = 0;
   #isEvicting = false;
-  /** How many segments in a row were evicted from the small queue. */
-  #smallTurns = 0;
   /** The bytes of spared placeholders, less those of the records that have left the small queue since. */
   #sparedBytes = 0;
   /** For this many more segments, compaction takes smaller gaps, however little of the log is dead. */
@@ -109,6 +88,7 @@ export class SegmentReclaimer {
     this.#recordTable = recordTable;
     this.#pool = recordTable.log.pool;
     this.#handlers = handlers;
+    this.order = new EvictionOrder(recordTable.log);
   }
 
   /**
@@ -193,22 +173,8 @@ export class SegmentReclaimer {
   }
 
   #maybeEvict(): boolean {
-    const { log } = this.#recordTable;
-    const lastBytes = log.liveBytes(LAST);
-    if (lastBytes > (lastBytes + this.#ordinaryBytes()) * LAST_SHARE)
-      return this.#begin(log.oldest(LAST), true);
-    const isMainDue = this.#isMainDue();
-    const oldest = log.oldest(isMainDue ? MAIN : SMALL);
-    this.#smallTurns = isMainDue ? 0 : this.#smallTurns + 1;
-    return oldest !== NONE && this.#begin(oldest, true);
-  }
-
-  #isMainDue(): boolean {
-    const { log } = this.#recordTable;
-    const mainShare = log.liveBytes(MAIN) / this.#ordinaryBytes();
-    if (mainShare >= 1 - SMALL_SHARE) return true;
-    const hasTurn = this.#smallTurns * mainShare >= TURNOVERS_PER_PASS_MAX;
-    return hasTurn && log.ageOf(log.oldest(MAIN)) >= this.#pool.countMax;
+    const segment = this.order.next();
+    return segment !== NONE && this.#begin(segment, true);
   }
 
   #maybeDropTombstones(): boolean {
@@ -286,7 +252,11 @@ export class SegmentReclaimer {
       return;
     }
     if (!isChunk) this.#handlers.onMoving(ref);
-    const moved = this.#recordTable.move(ref, queue === LAST ? LAST : MAIN, undefined);
+    const moved = this.#recordTable.move(
+      ref,
+      queue === SMALL || queue === MAIN ? MAIN : LAST_MAIN,
+      undefined,
+    );
     if (isChunk) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
     if (uses === 1) this.#handlers.onIdle(moved);
@@ -301,12 +271,12 @@ export class SegmentReclaimer {
     const { log } = this.#recordTable;
     const queue = log.queueOf(ref);
     const hash = hashAt(log.wordsOf(ref), log.wordOf(ref));
-    const bytes = this.#ordinaryBytes();
+    const bytes = this.order.evictableBytes;
     this.#handlers.onEvicted(ref);
     this.#recordTable.remove(ref);
-    if (queue !== SMALL) return;
+    if (queue !== SMALL && queue !== LAST_SMALL) return;
     this.ghosts.resize(this.#recordTable.ledger.total);
-    this.ghosts.remember(hash, { share: 1 - this.#ordinaryBytes() / bytes });
+    this.ghosts.remember(hash, { share: 1 - this.order.evictableBytes / bytes });
   }
 
   #ordinaryBytes(): number {

@@ -70,7 +70,8 @@ import {
 } from "./record-layout.ts";
 import { RecordTable } from "./record-table.ts";
 import {
-  LAST,
+  LAST_MAIN,
+  LAST_SMALL,
   LOCKS,
   MAIN,
   PINNED,
@@ -124,6 +125,8 @@ const DONE: PurgeResult = Object.freeze({ status: "done" });
 const NO_LISTENER: StoreListener = Object.freeze({ purged: () => {}, used: () => {}, idle: () => {} });
 
 const NO_SLOT = -1;
+const ORDINARY_QUEUES = [SMALL, MAIN] as const;
+const MARKED_QUEUES = [LAST_SMALL, LAST_MAIN] as const;
 
 /** The S3-FIFO queue and the initial use count for a value that is being stored. */
 interface Place {
@@ -656,7 +659,8 @@ export class SegmentStore implements Store {
     const replaced = this.#log.killed === killed ? held : this.#table.find(slot, hash, key);
     const { queue, uses } = place ?? this.#placeOf({ slot, hash, entry, held: replaced }, isCold);
     this.#table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
-    if (isCold && options?.isCounted !== true && (queue === MAIN || queue === LAST) && uses === 0)
+    if (uses === 0) this.#reclaimer.order.arrived(queue, key.length + valueBytes);
+    if (isCold && options?.isCounted !== true && (queue === MAIN || queue === LAST_MAIN) && uses === 0)
       this.#listener.idle(slot, hash);
     return STORED;
   }
@@ -734,11 +738,22 @@ export class SegmentStore implements Store {
    */
   #placeOf({ hash, entry, held }: Arrival, isCold: boolean): Place {
     const heldQueue = held === 0 ? TOMBSTONES : this.#log.queueOf(held);
-    const heldUses = heldQueue === TOMBSTONES ? 0 : usesAt(this.#log.wordsOf(held), this.#log.wordOf(held));
-    const uses = isCold || heldQueue === TOMBSTONES ? heldUses : Math.min(USES_MAX, heldUses + 1);
-    if (isEvictedLast(entry)) return { queue: LAST, uses };
-    if (heldQueue !== TOMBSTONES) return { queue: heldQueue === SMALL ? SMALL : MAIN, uses };
-    return { queue: isCold || this.#reclaimer.ghosts.recall(hash) ? MAIN : SMALL, uses };
+    const [small, main] = isEvictedLast(entry) ? MARKED_QUEUES : ORDINARY_QUEUES;
+    if (heldQueue === TOMBSTONES)
+      return { queue: isCold || this.#reclaimer.ghosts.recall(hash) ? main : small, uses: 0 };
+    const heldUses = usesAt(this.#log.wordsOf(held), this.#log.wordOf(held));
+    const isOnProbation = heldQueue === SMALL || heldQueue === LAST_SMALL;
+    const queue = isOnProbation ? small : main;
+    if (isCold) return { queue, uses: heldUses };
+    // A conditional write may have counted its own read.
+    const isCreation = isOnProbation && heldUses <= 1 && this.#completes(held, entry);
+    return { queue, uses: isCreation ? 0 : Math.min(USES_MAX, heldUses + 1) };
+  }
+
+  /** Whether the write is the second half of creating an entry: a load's result, or the first TTL. */
+  #completes(held: number, { expiresAt }: Entry): boolean {
+    const table = this.#table;
+    return table.dueOf(held) === 0 ? expiresAt !== 0 : isLoadPlaceholder(table.valuePrefixOf(held));
   }
 
   #storeTombstone({ slot, hash, entry, held }: Arrival, dropAt: number, cause: TombstoneCause): void {

@@ -2,7 +2,7 @@
 
 import { GhostQueue } from "./ghost-queue.ts";
 import type { RecordTable } from "./record-table.ts";
-import { LAST, LOCKS, MAIN, PINNED, type Queue, SMALL, TRANSACTIONS } from "./segment-log.ts";
+import { LOCKS, PINNED, type Queue, TRANSACTIONS } from "./segment-log.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 import type { SegmentReclaimer } from "./segment-reclaimer.ts";
 import { RESERVED_SHARE_MAX } from "./store.ts";
@@ -143,8 +143,6 @@ export class StoreMemory {
 
   /** The memory that is free or holds evictable values. */
   #spareBytes(): number {
-    const freeBytes = this.#pool.freeCount * this.#pool.segmentBytes;
-    const { log } = this.#table;
-    return freeBytes + log.liveBytes(SMALL) + log.liveBytes(MAIN) + log.liveBytes(LAST);
+    return this.#pool.freeCount * this.#pool.segmentBytes + this.#reclaimer.order.evictableBytes;
   }
 }

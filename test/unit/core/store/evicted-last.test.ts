@@ -1,5 +1,6 @@
 // Tests which values a full store keeps when some are marked as evicted last.
 
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import { allSlots } from "../../../../src/base/ids.ts";
@@ -8,6 +9,7 @@ import {
   copySourceOf,
   isEvictedLast,
   loadMsOf,
+  loadPlaceholder,
   type Metadata,
   markAsCopy,
   withDataVersion,
@@ -15,6 +17,7 @@ import {
   withoutCopyMark,
 } from "../../../../src/core/shared/entry-metadata.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
+import { budget } from "../../../support/budget.ts";
 import { T0, TEST_HASHES, value } from "../../../support/contract/store-contract.ts";
 
 const BYTES_MAX = 1_000_000;
@@ -38,19 +41,96 @@ class Filler {
   readonly store = new SegmentStore({ bytesMax: BYTES_MAX }, TEST_HASHES);
 
   /** Writes new keys that take about this share of the store. Every write must succeed. */
-  write(bytes: Uint8Array, share: number): readonly string[] {
-    return Array.from({ length: (BYTES_MAX * share) / (bytes.length + 70) }, () => {
-      const key = `key:${++version}`;
-      const entry = value(key, version, { format, value: bytes });
-      expect(this.store.merge(slotOfKey(key), entry, T0).status).toBe("stored");
-      return key;
-    });
+  write(bytes: Uint8Array, share: number, expiresAt = 0): readonly string[] {
+    return Array.from({ length: (BYTES_MAX * share) / (bytes.length + 70) }, () =>
+      this.set(`key:${version}`, bytes, expiresAt),
+    );
   }
 
+  set(key: string, bytes: Uint8Array, expiresAt = 0): string {
+    const entry = value(key, ++version, { format, value: bytes, expiresAt });
+    const { status } = this.store.merge(slotOfKey(key), entry, T0);
+    if (status !== "stored") expect.unreachable(status);
+    return key;
+  }
+
+  /** Reads the keys, and returns those that missed. */
   missing(keys: readonly string[]): readonly string[] {
     return keys.filter((key) => this.store.get(slotOfKey(key), key, T0) === undefined);
   }
+
+  read(keys: readonly string[], times: number): readonly string[] {
+    for (let count = 0; count < times; count++) this.missing(keys);
+    return keys;
+  }
+
+  /** Counts no use. */
+  has(key: string): boolean {
+    return this.store.head(slotOfKey(key), key) !== undefined;
+  }
 }
+
+/** New keys that take a percentage of the store. */
+const batches = fc.record({
+  isEvictedLast: fc.boolean(),
+  size: fc.constantFrom(100, 900, 3_000),
+  percent: fc.integer({ min: 1, max: 30 }),
+});
+
+test("a marked value is never evicted before an unmarked one with the same use", () => {
+  const steps = fc.record({ batch: batches, reads: fc.nat(3), twinReads: fc.nat(3), revisit: fc.nat(60) });
+  const property = fc.property(fc.array(steps, { minLength: 15, maxLength: 40 }), (plan) => {
+    const filler = new Filler();
+    const twins: (readonly string[])[] = [];
+    for (const { batch, reads, twinReads, revisit } of plan) {
+      twins.push([filler.set(`key:${version}`, LAST), filler.set(`key:${version}`, ORDINARY)]);
+      filler.read(twins.at(-1)!, twinReads);
+      filler.read(twins[revisit] ?? [], 1);
+      for (let done = 0; done < batch.percent; done++) {
+        filler.read(filler.write(bytesWith(batch, batch.size), 0.01), reads);
+        const wronged = twins.find(([marked, unmarked]) => filler.has(unmarked!) && !filler.has(marked!));
+        if (wronged !== undefined) expect.unreachable(`step ${twins.indexOf(wronged)} lost its marked value`);
+      }
+    }
+  });
+
+  fc.assert(property, { numRuns: budget(300) });
+});
+
+test("values that are used once, marked or not, push out no value in use", () => {
+  const inUse = fc.record({
+    percent: fc.integer({ min: 1, max: 55 }),
+    markedShare: fc.constantFrom(0, 0.3, 1),
+  });
+  const floods = fc.array(batches, { minLength: 15, maxLength: 30 });
+  const property = fc.property(inUse, floods, fc.nat(5), ({ percent, markedShare }, flood, earlier) => {
+    const filler = new Filler();
+    for (const batch of flood.slice(0, earlier)) filler.write(bytesWith(batch, batch.size), 0.05);
+    const used = [
+      ...filler.read(filler.write(LAST, (percent / 100) * markedShare), 3),
+      ...filler.read(filler.write(ORDINARY, (percent / 100) * (1 - markedShare)), 3),
+    ];
+
+    for (const batch of flood) filler.write(bytesWith(batch, batch.size), batch.percent / 100);
+
+    expect(filler.missing(used).length).toBe(0);
+  });
+
+  fc.assert(property, { numRuns: budget(300) });
+});
+
+test.each([
+  { how: "by a load", first: loadPlaceholder(1), expiresAt: T0 + 60_000 },
+  { how: "and then given a TTL", first: LAST, expiresAt: 0 },
+])("values that are written $how count as used once", ({ first, expiresAt }) => {
+  const filler = new Filler();
+  const used = [LAST, ORDINARY].flatMap((bytes) => filler.read(filler.write(bytes, 0.1), 3));
+
+  for (let index = 0; index < 5_000; index++)
+    filler.set(filler.set(`new:${index}`, first, expiresAt), first === LAST ? LAST : ORDINARY, T0 + 60_000);
+
+  expect(filler.missing(used)).toEqual([]);
+});
 
 test.each([900, 20_000])(
   "a store keeps unread marked values of %i bytes while others pass through",
@@ -58,7 +138,7 @@ test.each([900, 20_000])(
     const filler = new Filler();
     const marked = filler.write(bytesWith({ isEvictedLast: true }, size), 0.55);
 
-    for (let round = 0; round < 50; round++) filler.missing(filler.write(ORDINARY, 0.1));
+    for (let round = 0; round < 50; round++) filler.read(filler.write(ORDINARY, 0.1), 2);
 
     expect(filler.missing(marked)).toEqual([]);
   },
