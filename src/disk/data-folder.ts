@@ -45,9 +45,8 @@ export class DataFolder {
    */
   static async open(folder: string, { node }: FolderOwner): Promise<DataFolder> {
     const path = resolve(folder);
+    await prepareFolder(path);
     try {
-      if ((await mkdir(path, { recursive: true })) !== undefined) await giveToFolderOwner(path);
-      await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
       const own = new DataFolder({ path, id: await folderIdOf(path) }, await FolderLock.take(path, node));
       for (const name of await readdir(path)) if (PART_FILE_NAME.test(name)) await rm(join(path, name));
       own.#latest = (await own.#files()).at(-1);
@@ -166,6 +165,16 @@ export class DataFolder {
   async #journals(): Promise<string[]> {
     const names = (await readdir(this.path)).filter((name) => JOURNAL_NAME.test(name));
     return names.sort().map((name) => join(this.path, name));
+  }
+}
+
+/** Creates the folder if it is missing. @throws {CacheError} ERR_INVALID_OPTION when it is not writable */
+export async function prepareFolder(path: string): Promise<void> {
+  try {
+    if ((await mkdir(path, { recursive: true })) !== undefined) await giveToFolderOwner(path);
+    await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
+  } catch (error) {
+    throw folderError(path, error);
   }
 }
 

@@ -1,21 +1,24 @@
-// Finds the local caches of the application in the working directory, for the command line. It does not
-// attach, so a command neither starts the cache nor keeps it alive.
+// Finds an application's local caches without attaching, so that it neither starts one nor keeps it alive.
 
+import { CacheError } from "../base/errors.ts";
 import { unlessMissing } from "../io/os/os-process.ts";
 import { applicationOf } from "./channel/application-identity.ts";
-import { mayShare, topicsOf } from "./channel/environments.ts";
+import { environmentOf, topicsOf } from "./channel/environments.ts";
 import type { HostChannel } from "./channel/host-channel.ts";
 import { authenticateToHost } from "./channel/host-handshake.ts";
+import type { Greeting } from "./channel/host-messages.ts";
 import { MeetingPoint } from "./channel/meeting-point.ts";
 
-export interface LocalCache {
-  readonly address: string;
+export interface LocalCache extends Pick<Greeting, "address" | "secret" | "environment"> {
   readonly secretFile: string;
-  /** The NODE_ENV that it serves, as in its host's plan. */
-  readonly environment: string | undefined;
 }
 
-/** Resolves to the caches that answer in time: those of this process's NODE_ENV, or all if it has none. */
+/**
+ * Resolves to the caches in the working directory that answer in time: that of this process's NODE_ENV, or all
+ * if it has none.
+ *
+ * @throws {CacheError} ERR_INVALID_OPTION if it has none, and only one of several caches answers
+ */
 export async function findLocalCaches(cluster: string | undefined, timeoutMs: number): Promise<LocalCache[]> {
   // `process.cwd` throws if the working directory has been deleted.
   const application = unlessMissing(() =>
@@ -24,13 +27,25 @@ export async function findLocalCaches(cluster: string | undefined, timeoutMs: nu
   if (application === undefined) return [];
   const found = await Promise.all(topicsOf(application).map((topic) => describeCache(topic, timeoutMs)));
   const caches = found.filter((cache) => cache !== undefined);
-  const own = process.env.NODE_ENV ?? "";
-  return caches.filter(
-    ({ environment }) => own === "" || environment === undefined || mayShare(own, environment),
-  );
+  const own = environmentOf(process);
+  if (own === "" && caches.length === 1) await checkOnlyCache(application);
+  if (!own) return caches;
+  const exact = caches.filter(({ environment }) => environment === own);
+  return exact.length > 0 ? exact : caches.filter(({ environment }) => environment === "");
 }
 
-async function describeCache(topic: string, timeoutMs: number): Promise<LocalCache | undefined> {
+/** @throws {CacheError} ERR_INVALID_OPTION if a process without NODE_ENV could mean several caches */
+export async function checkOnlyCache(application: string): Promise<void> {
+  const running = await Promise.all(
+    topicsOf(application).map((topic) => new MeetingPoint({ topic }).hasHost()),
+  );
+  if (running.filter(Boolean).length <= 1) return;
+  const message = `${application} has local caches for several environments: set NODE_ENV to choose one`;
+  throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "NODE_ENV" } });
+}
+
+/** Resolves to `undefined` if no node answers in time. */
+export async function describeCache(topic: string, timeoutMs: number): Promise<LocalCache | undefined> {
   let channel: HostChannel | undefined;
   try {
     const point = new MeetingPoint({ topic });
@@ -43,8 +58,7 @@ async function describeCache(topic: string, timeoutMs: number): Promise<LocalCac
       return undefined;
     channel.send({ kind: "describe" });
     const reply = await channel.receive();
-    if (reply?.kind !== "greeting") return undefined;
-    return { address: reply.address, secretFile: point.secretFile, environment: reply.environment };
+    return reply?.kind === "greeting" ? { ...reply, secretFile: point.secretFile } : undefined;
   } catch {
     // Without a usable temp folder there is no shared cache.
     return undefined;

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { type TestContext, vi } from "vitest";
 import type { NodeStatus } from "../../src/core/status.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
@@ -62,9 +62,17 @@ export class Application {
     this.temp = neighbour?.temp ?? this.folder;
     mkdirSync(join(this.folder, "node_modules"));
     symlinkSync(ROOT, join(this.folder, "node_modules", "ringhold"));
-    this.write("package.json", '{ "type": "module" }');
+    // Packages with the same name could have only one local cache in production.
+    this.write("package.json", JSON.stringify({ name: basename(this.folder), type: "module" }));
     this.write("repl.js", REPL);
     onTestFinished(() => this.#destroy());
+  }
+
+  /** Creates another folder of this package, with the same temp folder. */
+  newRelease(context: Pick<TestContext, "onTestFinished">): Application {
+    const release = new Application(context, this);
+    release.write("package.json", readFileSync(join(this.folder, "package.json"), "utf8"));
+    return release;
   }
 
   write(name: string, text: string): string {

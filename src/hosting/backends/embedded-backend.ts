@@ -21,8 +21,8 @@ import {
 } from "../backend.ts";
 import { applicationOf } from "../channel/application-identity.ts";
 import { absolutePath } from "../channel/canonical-path.ts";
+import { environmentOf } from "../channel/environments.ts";
 import { credentialsOf } from "../channel/host-keys.ts";
-import { isTestRun } from "../channel/run-kind.ts";
 import { ApplicationLog } from "../user/application-log.ts";
 import { warnOfFallback } from "../user/background-process.ts";
 import { HostAttachment } from "../user/host-attachment.ts";
@@ -42,7 +42,6 @@ const FOREVER_MS = 2 ** 31 - 1;
 const NO_HOST: Readonly<Record<NoHost, string>> = {
   taken: "it serves another process",
   refused: "the one at this address has another secret",
-  "cannot spawn": "its process cannot be started",
 };
 
 interface MemberPlan extends BackendPlan {
@@ -129,7 +128,8 @@ async function attach(
   const application = `${applicationOf(process, node.cluster)} at ${listen}`;
   // Port 0 does not tell the nodes of two clusters apart.
   const topic = `node of ${resolved.cluster} at ${listen} ${listen.endsWith(":0") ? resolved.seeds : ""}`;
-  const plan = { application, topic, node: portable(node), places, isTest: isTestRun(process) };
+  const isTest = environmentOf(process) === undefined;
+  const plan = { application, topic, node: portable(node), places, isTest };
   const host = new HostAttachment(plan, { log: new ApplicationLog(node), isExclusive });
   const problem = await host.waitUntil("listening", START_MS_MAX);
   if (problem === undefined) return host;

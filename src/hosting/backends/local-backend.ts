@@ -1,16 +1,17 @@
 // The local cache: one node on loopback that all processes of an application share. It lives in a background
 // process, so that its keys survive a restart of the application.
 
+import { join } from "node:path";
 import { CacheError } from "../../base/errors.ts";
 import { type CacheOptions, resolveClientOptions } from "../../client/calls/options.ts";
 import { dialLink } from "../../io/links/link-dial.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "../backend.ts";
-import { applicationOf } from "../channel/application-identity.ts";
+import { applicationOf, packageOf } from "../channel/application-identity.ts";
 import { absolutePath } from "../channel/canonical-path.ts";
-import { ENVIRONMENTS_MAX } from "../channel/environments.ts";
+import { ENVIRONMENTS_MAX, environmentOf } from "../channel/environments.ts";
 import { newSecret } from "../channel/host-keys.ts";
-import { isTestRun } from "../channel/run-kind.ts";
+import { checkOnlyCache } from "../find-local-cache.ts";
 import { ApplicationLog } from "../user/application-log.ts";
 import { stopWhenIdle } from "../user/exit-hooks.ts";
 import { HostAttachment } from "../user/host-attachment.ts";
@@ -24,7 +25,7 @@ const NO_ADDRESS = "local-cache";
  * Connects to the local cache.
  *
  * @throws {CacheError} ERR_INVALID_OPTION if an option is invalid, or the application's other instances or
- * processes could not share the cache
+ * processes could not share the cache, or another cache could be meant
  */
 export async function openLocalBackend({
   client,
@@ -32,13 +33,15 @@ export async function openLocalBackend({
   waits,
   isInProcess,
 }: BackendPlan): Promise<Backend> {
-  const node = applicableOptions(options);
+  const environment = environmentOf(process);
+  const isTest = environment === undefined;
+  const node = applicableOptions(isTest ? withTestFolder(options) : options);
   checkPlatform(process);
   try {
     const application = applicationOf(process, client.cluster);
-    const isTest = isTestRun(process);
-    const environment = isTest ? undefined : (process.env.NODE_ENV ?? "");
-    const plan = { application, topic: application, node, isTest, environment };
+    if (environment === "") await checkOnlyCache(application);
+    const packageName = client.cluster === undefined ? packageOf(process) : undefined;
+    const plan = { application, packageName, topic: application, node, isTest, environment };
     const host = new HostAttachment(plan, { log: new ApplicationLog(options), isInProcess });
     const problem = waits ? await host.waitUntil("ready", START_MS_MAX) : undefined;
     // The attachment keeps trying to reach a host that is only unreachable.
@@ -95,6 +98,13 @@ function applicableOptions(options: NodeOptions): NodeOptions {
     write,
     read,
   };
+}
+
+/** A test neither needs nor overwrites the snapshots of a server that has the same options. */
+function withTestFolder(options: NodeOptions): NodeOptions {
+  const { data, cluster = "ringhold" } = options;
+  if (typeof data !== "string" || data === "") return options;
+  return { ...options, data: join(data, `test-${encodeURIComponent(cluster)}`) };
 }
 
 async function openPrivateBackend(client: CacheOptions, node: NodeOptions): Promise<Backend> {

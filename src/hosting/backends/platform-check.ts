@@ -1,8 +1,8 @@
 // Refuses a local cache on a platform that runs several instances, each of which would have its own keys and
-// could hold the same lock. Tests and builds run on such platforms too, as one instance.
+// could hold the same lock. Test runners and builds of Next.js run there too, as one instance.
 
 import { CacheError } from "../../base/errors.ts";
-import { isTestOrBuild, type ProcessFacts } from "../channel/run-kind.ts";
+import { hasTestRunner, type ProcessFacts } from "../channel/environments.ts";
 import { isSwitchedOn } from "../settings.ts";
 
 /** For each platform that runs several instances, a variable that it sets. */
@@ -31,12 +31,13 @@ export function checkPlatform(facts: ProcessFacts): void {
   const { env } = facts;
   const platform = Object.entries(PLATFORMS).find(([name]) => env[name])?.[1];
   if (platform === undefined || isSwitchedOn("RINGHOLD_LOCAL", env)) return;
+  if (hasTestRunner(facts) || env.NEXT_PHASE === "phase-production-build") return;
   // Vercel's tools also set its variables on a developer's machine.
-  if (isTestOrBuild(facts) || env.VERCEL_ENV === "development") return;
+  if (env.VERCEL_ENV === "development") return;
   throw new CacheError(
     "ERR_INVALID_OPTION",
     `Cannot use a local cache on ${platform}, where instances would share no keys and could all hold the same ` +
-      "lock: set RINGHOLD_URL to use a cluster, RINGHOLD_JOIN to form one, or RINGHOLD_LOCAL=1 for a cache in each instance",
+      "lock: set RINGHOLD_URL to use a cluster, RINGHOLD_JOIN to form one, or RINGHOLD_LOCAL=1 for a cache in each instance, as in a build, a test or an emulator",
     { details: { option: "RINGHOLD_LOCAL" } },
   );
 }

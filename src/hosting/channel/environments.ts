@@ -1,22 +1,48 @@
-// Keeps the local caches of an application's environments (values of NODE_ENV) apart.
+// A process's environment: a test run, or else its NODE_ENV. Each has its own local cache.
 //
 // An application has a few numbered topics. A process uses the first host among them that accepts its
-// environment, or else starts one under the first free topic. A topic named after the environment would be
-// simpler, but would part `next start`, which sets NODE_ENV itself, from a worker or script that has none.
+// environment, or else starts one under the first free topic. With a topic named after the environment, a
+// process without NODE_ENV could not find the caches that run.
+
+import { packageNameOf } from "./package-name.ts";
 
 /** With more environments at once, `createCache` fails. */
 export const ENVIRONMENTS_MAX = 4;
 
-/** The environments that frameworks set by themselves. Any other is set to get a separate instance. */
-const IMPLICIT = ["production", "development"];
+/** Variables that test runners pass to their workers, and so to the programs that a test starts. */
+const TEST_VARIABLES = [
+  ...["NODE_TEST_CONTEXT", "VITEST", "MOCHA_WORKER_ID", "CUCUMBER_WORKER_ID"],
+  ...["PLAYWRIGHT_TEST", "TEST_WORKER_INDEX", "TAP_CHILD_ID"],
+];
+/** Jest defines this in the global object of each test file. */
+const JEST_GLOBAL = Symbol.for("jest-native-promise");
 
-/** Whether processes with these values of NODE_ENV share a cache. "" stands for none. */
-export function mayShare(one: string, other: string): boolean {
-  const given = [one, other].filter((environment) => environment !== "");
-  return one === other || (given.length === 1 && IMPLICIT.includes(given[0]!));
+/** What is read of `process`. It is passed as an argument, because bundlers replace the variable's full name. */
+export type ProcessFacts = Pick<NodeJS.Process, "argv" | "env" | "cwd"> & {
+  readonly execArgv?: readonly string[];
+};
+
+/** Returns NODE_ENV, or "" if it is not set; `undefined` in a test run. */
+export function environmentOf(facts: ProcessFacts): string | undefined {
+  const { NODE_ENV = "" } = facts.env;
+  return NODE_ENV === "test" || hasTestRunner(facts) ? undefined : NODE_ENV;
 }
 
-/** The topics of an application's local caches. The first is the only one that 0.10.0 knows. */
+/** Whether a test runner has marked this process. */
+export function hasTestRunner({ argv: [, script = ""], env, execArgv = [] }: ProcessFacts): boolean {
+  // Next.js and webpack use Jest's pool of workers too, which sets Jest's variable. So it counts only in a
+  // program that a worker has started, and not in production.
+  if (env.JEST_WORKER_ID && env.NODE_ENV !== "production" && packageNameOf(script) !== "jest-worker")
+    return true;
+  return execArgv.includes("--test") || JEST_GLOBAL in globalThis || TEST_VARIABLES.some((name) => env[name]);
+}
+
+/** Whether a package may have only one cache in this environment, and not one for each checkout. */
+export function isDeployed(environment: string): boolean {
+  return environment !== "" && environment !== "development";
+}
+
+/** The topics of an application's local caches. */
 export function topicsOf(application: string): string[] {
   return Array.from({ length: ENVIRONMENTS_MAX }, (_, index) =>
     index === 0 ? application : `${application}\n${index}`,

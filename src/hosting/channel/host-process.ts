@@ -22,12 +22,22 @@ export function findListener(socketName: string): HostProcess | undefined {
     .map((line) => line.split(/\s+/))
     .find((fields) => fields[3] === LISTENING && fields[7] === `@${socketName.slice(1)}`)?.[6];
   if (inode === undefined) return undefined;
-  const pid = readdirSync("/proc").find(
-    (each) =>
-      readSystemFile(`/proc/${each}/cmdline`).startsWith(HOST_TITLE) &&
-      hasOpen(Number(each), `socket:[${inode}]`),
-  );
-  return pid === undefined ? undefined : { pid: Number(pid), isBackground: true };
+  const host = backgroundHosts().find(({ pid }) => hasOpen(pid, `socket:[${inode}]`));
+  return host && { pid: host.pid, isBackground: true };
+}
+
+/** Lists the background processes of all applications; none where /proc cannot be read. */
+export function backgroundHosts(): { readonly pid: number; readonly application: string }[] {
+  try {
+    return readdirSync("/proc").flatMap((name) => {
+      const [title = ""] = readSystemFile(`/proc/${name}/cmdline`).split("\0");
+      return title.startsWith(HOST_TITLE)
+        ? { pid: Number(name), application: title.slice(HOST_TITLE.length + 1) }
+        : [];
+    });
+  } catch {
+    return [];
+  }
 }
 
 function hasOpen(pid: number, file: string): boolean {

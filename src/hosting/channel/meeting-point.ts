@@ -35,10 +35,14 @@ export class MeetingPoint {
   #restoring: Promise<boolean> | undefined;
 
   /** @throws {Error} when it needs the temp folder, and cannot use it */
-  constructor({ topic, places }: Pick<HostPlan, "topic" | "places">, system: Platform = process) {
+  constructor(
+    { topic, places }: Pick<HostPlan, "topic" | "places">,
+    system: Platform = process,
+    temp?: string,
+  ) {
     const isLocal = places === undefined;
     this.#isLocal = isLocal;
-    this.#folder = () => rendezvousFolder(topic, system);
+    this.#folder = () => rendezvousFolder(topic, system, temp);
     this.#name = socketName(isLocal ? `${namespaceOf("mnt")} ${this.#folder()}` : topic, system);
     this.#electsInFolder = this.#name === undefined || (isLocal && system.platform !== "win32");
   }
@@ -49,6 +53,13 @@ export class MeetingPoint {
     if (named !== undefined) return new HostChannel(named);
     const socket = this.#electsInFolder ? await connectToHost(this.#folder()) : undefined;
     return socket && new HostChannel(socket);
+  }
+
+  /** Whether a host can be reached, even if it does not answer. */
+  async hasHost(): Promise<boolean> {
+    const channel = await this.connect().catch(() => undefined);
+    channel?.close();
+    return channel !== undefined;
   }
 
   /** The host's process, as far as the system tells. */

@@ -20,9 +20,9 @@ export type Platform = Pick<NodeJS.Process, "platform" | "versions" | "getuid">;
  *
  * @throws {Error} when the folder cannot be created, or another user could open it
  */
-export function rendezvousFolder(topic: string, system: Platform = process): string {
+export function rendezvousFolder(topic: string, system: Platform = process, base = tmpdir()): string {
   const uid = system.getuid?.();
-  const given = absolutePath(tmpdir());
+  const given = absolutePath(base);
   const temp =
     system.platform === "win32" || Buffer.byteLength(given) <= TEMP_PATH_BYTES_MAX ? given : "/tmp";
   const own = join(temp, `ringhold-${uid ?? "user"}`);

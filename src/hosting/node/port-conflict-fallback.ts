@@ -1,6 +1,6 @@
 // Starts a node for `createCache` although another process has taken what its options name. Without its
-// address, the node listens on the next one. Without its data folder or Redis port, it runs without snapshots
-// or without a Redis server.
+// address, the node listens on the next one. Without its Redis port, it runs without a Redis server. It never
+// runs without its data folder.
 
 import { CacheError } from "../../base/errors.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
@@ -11,7 +11,7 @@ export interface Placement {
   /** The addresses to try, in order. */
   readonly places: readonly NodeOptions[];
   readonly hosting: NodeHosting;
-  /** Which data folder or Redis port the node gives up. A successor that failed would lose its entries. */
+  /** Which address or Redis port the node gives up. A successor that failed would lose its entries. */
   readonly gives: "nothing" | "taken" | "unusable";
   warn(message: string): void;
   /** Called when the node gives something up because another process has it. */
@@ -25,8 +25,8 @@ export async function placeNode(options: NodeOptions, placement: Placement): Pro
     return await openServer({ ...options, ...places[0] }, undefined, hosting);
   } catch (error) {
     if (!(error instanceof CacheError) || gives === "nothing") throw error;
-    const { option, systemCode, reason } = error.details;
-    if (systemCode === "EADDRINUSE" || reason === "taken") placement.onTaken?.();
+    const { option, systemCode } = error.details;
+    if (systemCode === "EADDRINUSE") placement.onTaken?.();
     else if (gives === "taken") throw error;
     // Each retry gives something up, so the recursion is finite.
     if (option === "listen" && places.length > 1) {
@@ -34,12 +34,11 @@ export async function placeNode(options: NodeOptions, placement: Placement): Pro
       const name = places.length === 2 ? undefined : options.name;
       return placeNode({ ...options, name }, { ...placement, places: places.slice(1) });
     }
-    if ((option !== "redis" && option !== "data") || options[option] === undefined) throw error;
-    placement.warn(`The cache's node runs without option ${option}. ${error.message}`);
-    const dependent =
-      option === "redis"
-        ? { redisCluster: undefined, redisRedirects: undefined }
-        : { snapshotEvery: undefined };
-    return placeNode({ ...options, [option]: undefined, ...dependent }, placement);
+    if (option !== "redis" || options.redis === undefined) throw error;
+    placement.warn(`The cache's node runs without option redis. ${error.message}`);
+    return placeNode(
+      { ...options, redis: undefined, redisCluster: undefined, redisRedirects: undefined },
+      placement,
+    );
   }
 }

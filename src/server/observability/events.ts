@@ -79,6 +79,9 @@ const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["le
   released: ["info", "left the ring"],
 };
 
+/** The log lines of the events which say that this process or its machine was paused. */
+export const PAUSE_LINES: readonly string[] = [LOG_LINES.stalled[1], LOG_LINES.clockLeapt[1]];
+
 const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: string]> = {
   memberLiveness: ["member_liveness_changes_total", "Changes of a member's liveness in this node's view"],
   memberRingState: [

@@ -232,28 +232,6 @@ describe.concurrent("The local cache", { tags: "soak" }, () => {
     },
   );
 
-  test("loads its data folder although a script without one has started the node", async (context) => {
-    const { app, variables, first } = await startMember(context, {
-      RINGHOLD_JOIN: "",
-      RINGHOLD_DATA: "data",
-    });
-    await first.end("SIGTERM");
-
-    await app.start([app.write("script.js", SCRIPT)]).ended;
-
-    expect(await (await app.repl(variables)).run(COUNT)).toBe(200);
-  });
-
-  test("keeps its keys when a reload names an unusable data folder", async (context) => {
-    const { app, first } = await startMember(context, { RINGHOLD_JOIN: "" });
-    await first.end("SIGTERM");
-
-    const next = await app.repl({ RINGHOLD_DATA: "package.json" });
-
-    expect(await next.run(COUNT)).toBe(200);
-    expect(next.output).toContain("runs without option data");
-  });
-
   test("does not inherit the descriptor of a file lock", async (context) => {
     const app = new Application(context);
     const command = `( flock -n 200; "$0" ${app.write("script.js", SCRIPT)} ) 200>lock`;

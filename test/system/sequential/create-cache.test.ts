@@ -96,15 +96,16 @@ describe.concurrent("With RINGHOLD_JOIN and inProcess, createCache", () => {
   });
   const newSeeds = async (count: number): Promise<string> => (await newAddresses(count)).join();
 
-  test("forms one cluster of workers that share their seeds and a data folder", async (context) => {
+  test("forms one cluster of workers that share their seeds, and refuses one whose data folder is taken", async (context) => {
     const app = new Application(context);
-    const variables = { OPTIONS, RINGHOLD_JOIN: await newSeeds(2), RINGHOLD_DATA: "data" };
+    const variables = { OPTIONS, RINGHOLD_JOIN: await newSeeds(2) };
+    const withData = { ...variables, RINGHOLD_DATA: "data" };
 
-    const workers = await Promise.all([app.repl(variables), app.repl(variables), app.repl(variables)]);
+    const workers = await Promise.all([app.repl(withData), app.repl(variables), app.repl(variables)]);
 
+    await expect(app.repl(withData)).rejects.toThrow("every node needs a folder of its own");
     for (const [index, worker] of workers.entries())
       expect(await worker.run('cache.increment("n")')).toBe(index + 1);
-    expect(workers.filter(({ output }) => output.includes("runs without option data"))).toHaveLength(2);
   });
 
   test("keeps every key through SIGTERM and close(), on and off the seed's port", async (context) => {

@@ -90,3 +90,28 @@ for (const machines of [0, 1, 3])
 
     await expectNoLoss(workers, calls);
   });
+
+test.for([
+  ["staging", "staging", "this folder", "shares"],
+  ["production", "", "this folder", "shares"],
+  ["", "production", "this folder", "shares"],
+  ["staging", "", "this folder", "is refused"],
+  ["", "staging", "this folder", "is refused"],
+  ["production", "production", "another release", "is refused"],
+  ["production", "", "another release", "is refused"],
+  ["development", "development", "another release", "has its own"],
+] as const)(
+  `Beside a local cache of ${PREVIOUS.version} with NODE_ENV=%j, createCache with %j in %s %s`,
+  async ([before, after, place, expected], context) => {
+    const app = await newApplication(context);
+    await app.start(["old.js"], { NODE_ENV: before }).run(FILL);
+    const next = place === "this folder" ? app : app.newRelease(context);
+
+    const outcome = await next.repl({ NODE_ENV: after }).then(
+      async (worker) => ((await worker.run(COUNT)) === 200 ? "shares" : "has its own"),
+      (error: Error) => (error.message.includes("Another local cache") ? "is refused" : error),
+    );
+
+    expect(outcome).toBe(expected);
+  },
+);

@@ -3,9 +3,9 @@
 
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { applicationOf } from "../../../src/hosting/channel/application-identity.ts";
+import { applicationOf, packageOf } from "../../../src/hosting/channel/application-identity.ts";
 
 let root: string;
 
@@ -16,11 +16,15 @@ beforeAll(() => {
     ...files,
     "node_modules/other/package.json",
     "node_modules/tool/package.json",
-    "node_modules/tool/ProcessContainer.js",
+    "node_modules/pm2/ProcessContainer.js",
+    "node_modules/jest-worker/processChild.js",
+    "shop/dist/package.json",
   ]) {
     mkdirSync(dirname(join(root, file)), { recursive: true });
     writeFileSync(join(root, file), "");
   }
+  for (const name of ["shop", "node_modules/pm2", "node_modules/jest-worker", "node_modules/tool"])
+    writeFileSync(join(root, name, "package.json"), JSON.stringify({ name: basename(name) }));
   symlinkSync(join(root, "shop"), join(root, "current"));
   symlinkSync(join(root, "node_modules/tool/package.json"), join(root, "bin/tool"));
 });
@@ -35,7 +39,7 @@ describe("applicationOf", () => {
     ["a script without a package", "loose/job.js", undefined, "loose"],
     ["a tool", "bin/tool", undefined, "blog"],
     ["no script", undefined, undefined, "blog"],
-    ["PM2's wrapper", "node_modules/tool/ProcessContainer.js", "shop/src/main.js", "shop"],
+    ["PM2's wrapper", "node_modules/pm2/ProcessContainer.js", "shop/src/main.js", "shop"],
     ["a shell command under PM2", "shop/src/main.js", "bin/bash", "shop"],
   ])("finds the folder for %s, when the working directory is blog", (_case, script, pm2Script, expected) => {
     const argv = script === undefined ? ["node"] : ["node", join(root, script)];
@@ -53,20 +57,16 @@ describe("applicationOf", () => {
   });
 
   test.each([
-    [true, "/app/node_modules/mocha/bin/mocha.js", { NODE_ENV: "development" }],
-    [true, "/app/node_modules/.pnpm/playwright@1.50.0/node_modules/playwright/lib/common/process.js", {}],
-    [true, "C:\\app\\node_modules\\jasmine\\bin\\jasmine.js", {}],
-    [true, "/usr/local/bin/mocha", {}],
-    [true, "/app/check.js", { npm_lifecycle_event: "test:unit" }],
-    [true, "/app/server.js", { TEST_WORKER_INDEX: "0" }],
-    [true, "/app/server.js", { JEST_WORKER_ID: "1", NODE_ENV: "development" }],
-    [false, "/app/server.js", { JEST_WORKER_ID: "1", NODE_ENV: "production" }],
-    [false, "/app/node_modules/jest-worker/build/processChild.js", { JEST_WORKER_ID: "1" }],
-    [false, "/app/server.js", { npm_lifecycle_event: "testnet" }],
-    [false, "/app/node_modules/tapestry/cli.js", {}],
-    [false, "/home/mocha/server.js", {}],
+    [true, "shop/server.js", { PLAYWRIGHT_TEST: "1" }],
+    [true, "shop/server.js", { VITEST: "true", NODE_ENV: "production" }],
+    [true, "shop/server.js", { JEST_WORKER_ID: "1", NODE_ENV: "development" }],
+    [false, "shop/server.js", { JEST_WORKER_ID: "1", NODE_ENV: "production" }],
+    [false, "node_modules/jest-worker/processChild.js", { JEST_WORKER_ID: "1" }],
+    [false, "shop/server.js", { npm_lifecycle_event: "start:test" }],
+    [false, "shop/server.js", { npm_lifecycle_event: "test" }],
+    [false, "node_modules/lab/server.js", {}],
   ])("counts a process as a test (%s) with the script %s and %j", (isTest, script, env) => {
-    const name = applicationOf({ argv: ["node", script], env, cwd: () => root }, "shop");
+    const name = applicationOf({ argv: ["node", join(root, script)], env, cwd: () => root }, "shop");
 
     expect(name).toBe(isTest ? "shop (test)" : "shop");
   });
@@ -88,4 +88,13 @@ describe("applicationOf", () => {
     expect(applicationOf({ ...facts, env: { NODE_ENV: "test" } }, "shop")).toBe("shop (test)");
     expect(applicationOf({ ...facts, env: { NODE_TEST_CONTEXT: "child" } }, "shop")).toBe("shop (test)");
   });
+});
+
+test.each([
+  ["shop/src/main.js", "shop"],
+  ["shop/dist/main.js", "shop"],
+  ["blog/main.js", ""],
+  ["node_modules/tool/cli.js", "tool"],
+])("packageOf finds the nearest declared name for %s: %j", (script, name) => {
+  expect(packageOf({ argv: ["node", join(root, script)], env: {}, cwd: () => "/" })).toBe(name);
 });

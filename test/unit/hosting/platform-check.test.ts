@@ -22,31 +22,21 @@ test.each([
 });
 
 test.each([
-  [{ NODE_ENV: "test" }, undefined],
-  [{}, "/app/node_modules/.bin/mocha"],
-  [{ npm_lifecycle_event: "heroku-postbuild", NODE_ENV: "production" }, undefined],
-  [{ npm_lifecycle_event: "build:server" }, undefined],
-  [{ npm_lifecycle_event: "test:unit" }, undefined],
+  [{ VITEST: "true" }, undefined],
+  [{ JEST_WORKER_ID: "1", NODE_ENV: "test" }, undefined],
   [{ NEXT_PHASE: "phase-production-build", NODE_ENV: "production" }, undefined],
-  [{ NODE_ENV: "production" }, "/app/node_modules/astro/astro.js build"],
-  [{ CI: "true" }, undefined],
   [{ VERCEL_ENV: "development" }, undefined],
 ])("checkPlatform allows a test or build with %j and the command %s", (env, command) => {
   expect(checkOf({ DYNO: "run.1", ...env }, command)).not.toThrow();
 });
 
 test.each([
-  [{ CI: "true", NODE_ENV: "production" }, undefined],
-  [{ CI: "true", npm_lifecycle_event: "start" }, undefined],
-  [{ CI: "false" }, undefined],
-  [{ npm_lifecycle_event: "builder" }, undefined],
-  [{ npm_lifecycle_event: "start:build" }, undefined],
-  [{ npm_lifecycle_event: "build-and-serve" }, undefined],
-  [{ npm_lifecycle_event: "start:test" }, undefined],
-  [{ CI: "true", npm_lifecycle_event: "start:prod" }, undefined],
-  [{ JEST_WORKER_ID: "1" }, "/app/node_modules/next/dist/compiled/jest-worker/processChild.js"],
-  [{}, "/app/node_modules/.bin/next start"],
-  [{}, "/app/server.js build"],
-])("checkPlatform refuses a server with %j and the command %s", (env, command) => {
+  [{ CI: "true" }, undefined],
+  [{ NODE_ENV: "test" }, undefined],
+  [{ npm_lifecycle_event: "build" }, undefined],
+  [{ npm_lifecycle_event: "test" }, undefined],
+  [{ JEST_WORKER_ID: "1", NODE_ENV: "production" }, undefined],
+  [{}, "/app/node_modules/.bin/tool build"],
+])("checkPlatform refuses a process with %j and the command %s", (env, command) => {
   expect(checkOf({ DYNO: "web.1", ...env }, command)).toThrow("on Heroku");
 });
