@@ -1,8 +1,7 @@
 // Measures one step of `ringhold bench rebalance`, for the tables of a join and a restart.
 
 import { runScenario } from "../../src/benchmarks/rebalance/scenario.ts";
-import type { Step } from "../../src/benchmarks/rebalance/steps.ts";
-import type { Subject } from "../../src/benchmarks/rebalance/system-under-test.ts";
+import type { Step, Subject } from "../../src/benchmarks/rebalance/system-under-test.ts";
 import { TIMEOUT_MS } from "../lib/timeout.ts";
 import { eachRound, failedOf, spread } from "./figures.ts";
 import type { Runs } from "./method.ts";

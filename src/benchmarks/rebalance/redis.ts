@@ -13,8 +13,8 @@ import { findRedis, NO_REDIS, requireRedis } from "../peers/find-redis-server.ts
 import { killAll, spawnRedisClusterNode, versionOf } from "../peers/start-servers.ts";
 import type { LoadTarget } from "../traffic/load-generator.ts";
 import { percentOf } from "./progress.ts";
-import { changeOf, type Step } from "./steps.ts";
-import type { Moved, Subject, SubjectOptions } from "./system-under-test.ts";
+import { changeOf } from "./steps.ts";
+import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
 const run = promisify(execFile);
 

@@ -15,8 +15,8 @@ import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
 import { type TemporaryFolder, temporaryFolder } from "../leftovers.ts";
 import { Filler } from "./filler.ts";
-import { changeOf, type Step } from "./steps.ts";
-import type { Moved, Subject, SubjectOptions } from "./system-under-test.ts";
+import { changeOf } from "./steps.ts";
+import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
 /** Time until a dead node is evicted: less than the default 60 s, so that the benchmark need not wait. */
 const DEAD_GRACE_MS = 5_000;

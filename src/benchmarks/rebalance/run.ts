@@ -33,8 +33,8 @@ import { startRedis, whyRedisUnavailable } from "./redis.ts";
 import { isClean, renderMoves, renderPhases, renderVerdicts } from "./report.ts";
 import { startRinghold } from "./ringhold.ts";
 import { runScenario, type SubjectResult } from "./scenario.ts";
-import { checkSteps, parseStep, type Step } from "./steps.ts";
-import type { SubjectOptions } from "./system-under-test.ts";
+import { checkSteps, parseStep } from "./steps.ts";
+import type { Step, SubjectOptions } from "./system-under-test.ts";
 
 const SUBJECTS = ["ringhold", "redis", "valkey-atomic"] as const;
 type SubjectName = (typeof SUBJECTS)[number];

@@ -7,8 +7,7 @@ import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load-ge
 import { withBulkRetries } from "./bulk-retries.ts";
 import { percentOf, withProgress } from "./progress.ts";
 import { saturationWarning } from "./saturation.ts";
-import type { Step } from "./steps.ts";
-import type { Moved, Subject } from "./system-under-test.ts";
+import type { Moved, Step, Subject } from "./system-under-test.ts";
 import { type Bucket, type SpanStats, Timeline } from "./timeline.ts";
 
 export interface ScenarioOptions {

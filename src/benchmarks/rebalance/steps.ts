@@ -4,16 +4,10 @@
 import { formatBytes } from "../../base/text/units.ts";
 import { PINNED_SHARE_MAX } from "../../core/store/store.ts";
 import { NODES_MAX } from "../../local/cluster-layout.ts";
-import type { SubjectOptions } from "./system-under-test.ts";
+import type { Step, SubjectOptions } from "./system-under-test.ts";
 
 /** An upper bound on what a pinned entry of the benchmark takes beside its value. */
 const ENTRY_EXTRA_BYTES = 96;
-
-/**
- * `replace` adds as many nodes as there are, and then removes all old ones. `kill` sends a node SIGKILL and
- * waits until its data is re-replicated. `restart` stops a node gracefully and starts it again.
- */
-export type Step = `${"add" | "remove"}${"" | `:${number}`}` | "replace" | "kill" | "restart";
 
 /** @throws {Error} unless the text is a step */
 export function parseStep(text: string): Step {

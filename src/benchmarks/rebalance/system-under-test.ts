@@ -2,7 +2,6 @@
 // client for it. Implemented for Ringhold and for Redis Cluster.
 
 import type { LoadTarget } from "../traffic/load-generator.ts";
-import type { Step } from "./steps.ts";
 
 export interface SubjectOptions {
   readonly nodes: number;
@@ -16,6 +15,12 @@ export interface SubjectOptions {
   /** If set, each node has this much memory and snapshots, and the cache is kept full. Ringhold only. */
   readonly fullBytes?: number | undefined;
 }
+
+/**
+ * `replace` adds as many nodes as there are, and then removes all old ones. `kill` sends a node SIGKILL and
+ * waits until its data is re-replicated. `restart` stops a node gracefully and starts it again.
+ */
+export type Step = `${"add" | "remove"}${"" | `:${number}`}` | "replace" | "kill" | "restart";
 
 /** The data moved by one step (such as adding nodes), and how long the move took. */
 export interface Moved {
