@@ -118,8 +118,7 @@ class ValueCheck implements ValueNeeds {
   #visit(part: unknown): void {
     const frames = this.#frames;
     const subject = jsonOf(part);
-    const isNothing = subject === undefined && part !== undefined && frames.length === 0;
-    const problem = isNothing ? "an object whose toJSON returns undefined" : problemOf(subject);
+    const problem = problemOf(subject) ?? (frames.length === 0 ? problemOfWhole(subject, part) : undefined);
     if (problem !== undefined) throw invalid(frames, problem);
     if (typeof subject !== "object" || subject === null) {
       this.needsRebuild ||= subject !== part || needsExtension(subject) || isCut(subject);
@@ -268,11 +267,7 @@ function objectProblem(value: object): string | undefined {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Object.prototype || prototype === Array.prototype || prototype === null) return undefined;
   const name = Object.prototype.toString.call(value).slice(8, -1);
-  if (name === "Date") return undefined;
-  if (name === "Object")
-    return isOpaque(value)
-      ? "an instance without public fields, which would come back empty (give it toJSON)"
-      : undefined;
+  if (name === "Date" || name === "Object") return undefined;
   if (ArrayBuffer.isView(value)) return viewNumber(value) === undefined ? `a ${name}` : undefined;
   const refused = REFUSED.find(([isOne]) => isOne(value));
   if (refused !== undefined) return refused[1];
@@ -282,9 +277,21 @@ function objectProblem(value: object): string | undefined {
   return isEmpty ? `a ${name}, which would come back empty` : undefined;
 }
 
+/**
+ * Describes why nothing would be left of a whole value. Within a value, both cases are stored as JSON stores
+ * them, because libraries return such parts: node-postgres has an interval of zero without any field.
+ */
+function problemOfWhole(subject: unknown, given: unknown): string | undefined {
+  if (subject === undefined && given !== undefined) return "an object whose toJSON returns undefined";
+  return typeof subject === "object" && subject !== null && isOpaque(subject)
+    ? "an instance without public fields, which would come back empty (give it toJSON)"
+    : undefined;
+}
+
 /** Whether an instance has no property to store, but getters, methods or hidden properties. */
 function isOpaque(value: object): boolean {
-  if (Object.keys(value).length > 0) return false;
+  const isInstance = Object.getPrototypeOf(value) !== Object.prototype && kindOf(value) === "object";
+  if (!isInstance || Object.keys(value).length > 0) return false;
   // The last prototype is `Object.prototype`, of this or another `vm` context.
   for (let part = value; Object.getPrototypeOf(part) !== null; part = Object.getPrototypeOf(part))
     if (Reflect.ownKeys(part).some((name) => name !== "constructor")) return true;

@@ -303,15 +303,13 @@ describe("encodeValue refusing", () => {
     ["a Blob", new Blob(["a"]), "value is a Blob, which would come back empty"],
     [
       "an instance whose state is all private",
-      {
-        price: new (class {
-          #cents = 1;
-          get cents(): number {
-            return this.#cents;
-          }
-        })(),
-      },
-      "value.price is an instance without public fields",
+      new (class {
+        #cents = 1;
+        get cents(): number {
+          return this.#cents;
+        }
+      })(),
+      "value is an instance without public fields",
     ],
     ["an iterator", new Map([[1, 2]]).keys(), "value is a Map Iterator, which would come back empty"],
     ["a property named __proto__", JSON.parse('{"__proto__": 1}'), "a property named __proto__"],
@@ -551,3 +549,19 @@ test("decodeValue refuses the extension for cut text around other text", () => {
 
   expect(() => decodeValue(0, bytes)).toThrow("an unknown extension");
 });
+
+test.each([false, true])(
+  "encodeValue stores an empty instance within a value as JSON does, with records: %s",
+  (useRecords) => {
+    class Interval {
+      toPostgres(): string {
+        return "0";
+      }
+    }
+    const rows = [{ id: 1, took: new Interval() }];
+
+    const { format, bytes } = encodeValue(rows, LIMIT, useRecords);
+
+    expect(decodeValue(format, bytes)).toStrictEqual(JSON.parse(JSON.stringify(rows)));
+  },
+);
