@@ -31,7 +31,8 @@ let serial = 0;
 
 const rowOf = (id: string) => ({ id, name: `Product ${id}`, price: 5, inStock: true });
 const newKeys = (size: number): string[] => Array.from({ length: size }, () => `row:${serial++}`);
-const getOrSetMany = (keys: string[]) => cache.getOrSetMany(keys, (missing) => missing.map(rowOf), KEEP);
+const getOrSetMany = (keys: string[]) =>
+  cache.getOrSetMany(keys, (missing) => new Map(missing.map((key) => [key, rowOf(key)])), KEEP);
 
 type Way = (keys: string[]) => Promise<unknown>;
 

@@ -36,7 +36,7 @@ import { type ClusterTopology, topologyOf } from "./calls/cluster-topology.ts";
 import { traceCalls } from "./calls/diagnostics.ts";
 import { creationMetadata } from "./calls/encode-with-metadata.ts";
 import { resolveKeep } from "./calls/keep-options.ts";
-import { namespacePrefix } from "./calls/namespaces.ts";
+import { keepOfNamespace, namespacePrefix } from "./calls/namespaces.ts";
 import { PerKeyWaitQueues } from "./calls/per-key-wait-queues.ts";
 import { ping } from "./calls/ping.ts";
 import type { RateLimitOptions, RateLimitResult } from "./calls/rate-limit.ts";
@@ -114,7 +114,7 @@ export class Cache<V = unknown> {
     // biome-ignore lint/complexity/noThisInStatic: tsc replaces the name by an alias that is still undefined.
     const { prototype } = this;
     traceCalls(prototype, { methods: TRACED_CALLS }, (cache, key) =>
-      typeof key === "string" ? cache.#context.prefix + key : undefined,
+      typeof key === "string" ? cache.#context.nameOf(key) : undefined,
     );
     Object.defineProperty(prototype, GET_DEFAULT_TTL_MS, {
       value(this: Cache): number {
@@ -263,32 +263,22 @@ export class Cache<V = unknown> {
    * missing or stale in one call of `load`. Keys that another caller is loading are waited for instead. Only
    * if that load fails or is outdated does `load` run again, for those keys.
    *
-   * @param load Receives the keys, each once, and `{ signal }`. Returns an array in their order, or a Map by
-   * key. Wrap a value in {@link loaded} to give it its own options.
+   * @param load Receives the keys, each once and in the given order, and `{ signal }`. Returns a Map by key.
+   * A key that the Map lacks has no value. With an `Error` as a row, the call rejects with it, and the other
+   * rows are stored. Wrap a row in {@link loaded} to give it its own options.
    * @param options Options, or just the ttl.
-   * @throws {CacheError} ERR_INVALID_ARGUMENT when `load` returns an array of another length
+   * @throws {CacheError} ERR_INVALID_ARGUMENT when `load` returns anything but a Map
    * @example
    * ```ts
-   * const load = (ids: string[]) => ids.map((id) => ({ id }));
+   * const load = (ids: string[]) => new Map(ids.map((id) => [id, { id }]));
    * const users = await cache.view("user:").getOrSetMany(["1", "2"], load, "10m");
    * ```
    */
   getOrSetMany<T extends V | undefined, Key extends string = string>(
     keys: Iterable<Key>,
-    load: LoadMany<Key, readonly T[]>,
-    options?: LoadOptions | Ttl,
-  ): Promise<T[]>;
-  /** A key that the Map lacks has no value, and its other keys are ignored. */
-  getOrSetMany<T extends V | undefined, Key extends string = string>(
-    keys: Iterable<Key>,
     load: LoadMany<Key, LoadedRows<T>>,
     options?: LoadOptions | Ttl,
-  ): Promise<(T | undefined)[]>;
-  getOrSetMany(
-    keys: Iterable<string>,
-    load: LoadMany<string, LoadedRows<unknown>>,
-    options?: LoadOptions | Ttl,
-  ): Promise<unknown[]> {
+  ): Promise<(T | undefined)[]> {
     return this.#getOrSet.callMany(keys, load, options);
   }
 
@@ -328,8 +318,8 @@ export class Cache<V = unknown> {
 
   /**
    * Returns a view that shares no key, tag, lock, channel or statistics with any other namespace, whatever
-   * their names. That holds for a namespace inside another too. The cache or view that it is made from
-   * contains it, with the prefix `%ns/NAME:`. Nothing is sent, so you can call this for each request.
+   * their names. The cache, view or namespace that it is made from contains it, with the prefix `%ns/NAME:`.
+   * Nothing is sent, so you can call this for each request.
    *
    * @example
    * ```ts
@@ -341,7 +331,7 @@ export class Cache<V = unknown> {
     const { keep, stats } = this.#context;
     const prefix = namespacePrefix(name, { prefix: this.#context.prefix, namespace: keep.namespace });
     const view = this.#viewOf(
-      { prefix, keep: { ...keep, namespace: prefix }, stats: stats.ofNamespace(prefix) },
+      { prefix, keep: keepOfNamespace(prefix, this.#context), stats: stats.ofNamespace(prefix) },
       defaults,
     );
     return new Cache(this.#driver, view);
@@ -659,7 +649,7 @@ export class Cache<V = unknown> {
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     return this.#streams().open({ type: isKey ? "key" : "prefix", name }, given, ({ type, key }) => ({
       type: type === "evict" ? "expire" : (type as KeyEvent["type"]),
-      key: (type === "gap" ? name : key).slice(this.#context.prefix.length),
+      key: this.#context.ownKey(type === "gap" ? name : key),
     }));
   }
 

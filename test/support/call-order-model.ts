@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Prng } from "../../src/base/hashing/prng.ts";
 import type { Cache } from "../../src/client/cache.ts";
+import { byKey } from "./by-key.ts";
 
 const TAGS = ["red", "green"];
 const MEMBERS = ["m0", "m1", "m2", "m3"];
@@ -288,7 +289,11 @@ class Program {
         const { options, ...keep } = this.#keep();
         const keys = [key, this.#prng.pick(this.#keys)!, this.#prng.pick(this.#keys)!];
         for (const each of keys) this.#store(each, { value, ...keep }, !model.has(each));
-        const values = cache.getOrSetMany(keys, (missing) => missing.map(() => value), options);
+        const values = cache.getOrSetMany(
+          keys,
+          byKey((missing) => missing.map(() => value)),
+          options,
+        );
         return [values.then((all) => all.map(plain)), keys.map((each) => this.#valueOf(each))];
       },
       transaction: (key, value) => {

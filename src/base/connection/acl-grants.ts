@@ -4,6 +4,8 @@
 //
 // Anything not granted is denied. A command on keys needs grants for both its class and its keys' prefixes.
 
+import { isWithin } from "../keys/nested-names.ts";
+
 /** The command classes, in their canonical order. */
 export const COMMAND_CLASSES = ["read", "write", "delete", "admin", "cluster"] as const;
 
@@ -48,7 +50,7 @@ export function mayUseAllKeys(grants: Grants | undefined, commandClass: CommandC
 
 /** Whether the user's grants cover this key. Given a key prefix, whether they cover all keys under it. */
 export function hasGrantedPrefix(grants: Grants | undefined, keyOrPrefix: string): boolean {
-  return grants === undefined || grants.prefixes.some((prefix) => keyOrPrefix.startsWith(prefix));
+  return grants === undefined || grants.prefixes.some((prefix) => isWithin(keyOrPrefix, prefix));
 }
 
 export function equalGrants(a: Grants, b: Grants): boolean {

@@ -1,6 +1,7 @@
 // `ringhold snapshot export FILE`: writes all entries as JSON Lines, for inspection, editing or migration.
 
 import type { Command } from "commander";
+import { isWithin } from "../../base/keys/nested-names.ts";
 import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import { countOf } from "../../base/text/text-table.ts";
 import type { ClientDriver } from "../../client/driver/client-driver.ts";
@@ -84,7 +85,7 @@ async function* exportedLines(
     bytesOf: () => Math.ceil(recentBytes),
     call: async (key) => {
       const entry = await read(key);
-      if (entry === undefined || !entry.key.startsWith(prefix) || isLockEntry(entry)) return undefined;
+      if (entry === undefined || !isWithin(entry.key, prefix) || isLockEntry(entry)) return undefined;
       const line = lineOf(entry);
       recentBytes = Math.max(line.length, recentBytes * SIZE_DECAY);
       return line;

@@ -9,6 +9,7 @@ import {
   mayUseKey,
 } from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
+import { isWithin } from "../../base/keys/nested-names.ts";
 
 export interface Caller {
   readonly user: string;
@@ -38,5 +39,5 @@ export function checkMany(
 export function listablePrefixes({ user, grants }: Caller, prefix: string): readonly string[] {
   if (!mayUse(grants, "read")) throw new CacheError("ERR_FORBIDDEN", `User ${user} may not list keys`);
   if (hasGrantedPrefix(grants, prefix)) return [prefix];
-  return grants?.prefixes.filter((granted) => granted.startsWith(prefix)) ?? [];
+  return grants?.prefixes.filter((granted) => isWithin(granted, prefix)) ?? [];
 }

@@ -2,6 +2,7 @@
 // client is open and connected.
 
 import type { Applied } from "../../base/errors.ts";
+import { NAMESPACE_MARK, nameWithin, storedName } from "../../base/keys/nested-names.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import { nextTurn } from "../../io/time/real-timers.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
@@ -51,19 +52,29 @@ export class CallContext {
   fullKey(key: unknown): string {
     checkKey(key);
     if (this.prefix === "") return key;
-    const name = this.prefix + key;
+    const name = this.nameOf(key);
     checkKey(name);
     return name;
   }
 
+  /** Returns the key as it is stored, without validating it. */
+  nameOf(key: string): string {
+    return this.prefix.includes(NAMESPACE_MARK) ? storedName(this.prefix + key) : this.prefix + key;
+  }
+
+  /** The inverse of {@link nameOf}. */
+  ownKey(name: string): string {
+    return (nameWithin(name, this.prefix) ?? name).slice(this.prefix.length);
+  }
+
   /** Describes a call on one key for its error. The key may be invalid. */
   callOf(operation: string, key: unknown, options: unknown): FailedCall {
-    return { operation, key: typeof key === "string" ? this.prefix + key : undefined, options };
+    return { operation, key: typeof key === "string" ? this.nameOf(key) : undefined, options };
   }
 
   fullKeys(keys: unknown): readonly string[] {
     const list = checkKeys(keys);
-    return this.prefix === "" ? list : checkKeys(list.map((key) => this.prefix + key));
+    return this.prefix === "" ? list : checkKeys(list.map((key) => this.nameOf(key)));
   }
 
   limits(given: CallOptions): CallLimits {

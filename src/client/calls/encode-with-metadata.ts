@@ -5,7 +5,7 @@ import { type Metadata, withMetadata } from "../../core/shared/entry-metadata.ts
 import type { KeepPlan } from "../driver/client-settings.ts";
 import { type EncodedValue, encodeValue } from "../values/value-codec.ts";
 import { checkTagCount } from "./keep-options.ts";
-import { storedTag } from "./namespaces.ts";
+import { storedTags } from "./namespaces.ts";
 
 const encoder = new TextEncoder();
 
@@ -34,10 +34,12 @@ const NOT_LOADED: Origin = Object.freeze({ loadMs: 0, since: 0 });
  */
 export function encodeKept(
   value: unknown,
-  { ttlMs, staleMs, tags, namespace, isPinned, isEvictedLast }: KeepPlan,
+  keep: KeepPlan,
   { hashes, bytesMax, useRecords }: Encoding,
   origin = NOT_LOADED,
 ): EncodedValue & { readonly ttlMs: number } {
+  const { ttlMs, staleMs, isPinned, isEvictedLast } = keep;
+  const tags = storedTags(keep);
   checkTagCount(tags);
   const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax, useRecords);
   const hasAttributes = isPinned || isEvictedLast || tags.length > 0;
@@ -50,10 +52,7 @@ export function encodeKept(
     isPinned,
     isEvictedLast,
     isNegative: origin.isNothing === true,
-    tags: tags.map((own) => {
-      const tag = storedTag(own, namespace);
-      return { hash: hashes.hash32(tag), text: encoder.encode(tag) };
-    }),
+    tags: tags.map((tag) => ({ hash: hashes.hash32(tag), text: encoder.encode(tag) })),
   };
   const bytes = withMetadata(encoded.bytes, encoded.format, metadata);
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
@@ -61,6 +60,6 @@ export function encodeKept(
 
 /** Encodes the metadata for a new collection or counter; `undefined` if it needs none. */
 export function creationMetadata(keep: KeepPlan, hashes: Hashes): Uint8Array | undefined {
-  if (keep.tags.length === 0 && !keep.isPinned && !keep.isEvictedLast) return undefined;
+  if (storedTags(keep).length === 0 && !keep.isPinned && !keep.isEvictedLast) return undefined;
   return encodeKept("", { ...keep, ttlMs: 0 }, { hashes, bytesMax: 0 }).bytes;
 }

@@ -22,6 +22,7 @@ export function resolveKeep(options: KeepOptions, defaults: KeepPlan): KeepPlan 
     throw invalidArgument("evictLast", "true or false", evictLast);
   return {
     namespace: defaults.namespace,
+    outerTags: defaults.outerTags,
     isPinned: pinned ?? defaults.isPinned,
     isEvictedLast: evictLast ?? defaults.isEvictedLast,
     ttlMs: ttl === undefined ? defaults.ttlMs : checkLifetime(ttl),
@@ -44,6 +45,7 @@ export const NO_KEEP: KeepPlan = Object.freeze({
   staleMs: 0,
   tags: NO_TAGS,
   namespace: "",
+  outerTags: NO_TAGS,
   isPinned: false,
   isEvictedLast: false,
 });

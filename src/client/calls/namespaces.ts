@@ -1,5 +1,5 @@
-// The stored form of a namespace's keys, channels, locks and tags. Nodes know nothing of namespaces: each is
-// a prefix, chosen so that none begins with another.
+// The stored form of a namespace's keys, channels, locks and tags. Each namespace is a prefix, chosen so that
+// none begins with another. `base/keys/nested-names.ts` says how a parent contains its nested namespaces.
 //
 //   cache.namespace("acme")                             %ns/acme:
 //   cache.view("app:").namespace("a:b")                 app:%ns/a%3Ab:
@@ -11,12 +11,19 @@
 // so this encoding must never change.
 
 import { createHash } from "node:crypto";
+import {
+  DIGEST_PATH,
+  escaped,
+  isWithin,
+  NAMESPACE_MARK as MARK,
+  pathOfView,
+} from "../../base/keys/nested-names.ts";
 import { TAG_BYTES_MAX } from "../../core/shared/entry-metadata.ts";
 import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
+import type { KeepPlan } from "../driver/client-settings.ts";
 import { isWellFormed } from "../values/validate-value.ts";
 import { invalidArgument, invalidKey } from "./arguments.ts";
 
-const MARK = "%ns/";
 /** A longer path is replaced by its digest. */
 const PATH_BYTES_MAX = 100;
 /** The longest view prefix before a namespace. With the longest path, it leaves a tag room for a digest. */
@@ -45,16 +52,30 @@ export function namespacePrefix(
     return prefixOf(prefix, escaped(name));
   }
   const [view, path] = namespace.slice(0, -1).split(MARK) as [string, string];
-  const inner = prefix === namespace ? "" : `${escaped(prefix.slice(namespace.length))}%/`;
-  return prefixOf(view, `${path}/${inner}${escaped(name)}`);
+  return prefixOf(view, `${path}/${pathOfView(prefix.slice(namespace.length))}${escaped(name)}`);
 }
 
 function prefixOf(view: string, path: string): string {
   return `${view}${MARK}${hasUtf8LengthWithin(path, PATH_BYTES_MAX) ? path : digestOf(path)}:`;
 }
 
-function escaped(name: string): string {
-  return name.replaceAll(/[%/:{}]/g, encodeURIComponent);
+/** Returns the storage defaults of the namespace `prefix`, which is made from a cache with `parent`'s. */
+export function keepOfNamespace(
+  prefix: string,
+  parent: Readonly<{ prefix: string; keep: KeepPlan }>,
+): KeepPlan {
+  const { keep } = parent;
+  const outerTags = [...storedTags(keep)];
+  if (keep.namespace !== "" && !isWithin(prefix, keep.namespace)) {
+    const fits = hasUtf8LengthWithin(parent.prefix + DIGEST_PATH, TAG_BYTES_MAX);
+    outerTags.push((fits ? parent.prefix : keep.namespace) + DIGEST_PATH);
+  }
+  return { ...keep, namespace: prefix, outerTags };
+}
+
+/** Returns all tags of an entry as the nodes know them. */
+export function storedTags({ tags, namespace, outerTags }: KeepPlan): readonly string[] {
+  return namespace === "" ? tags : [...tags.map((tag) => storedTag(tag, namespace)), ...outerTags];
 }
 
 /** Returns a tag as the nodes know it. A tag that would be too long is replaced by its digest. */

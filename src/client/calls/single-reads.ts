@@ -148,8 +148,8 @@ export class SingleReads {
   /** Returns the value from the near cache; `undefined` on a miss. */
   #near(key: string): Promise<unknown> | undefined {
     try {
-      const { prefix, order, decode } = this.#context;
-      const name = prefix + key;
+      const { order, decode } = this.#context;
+      const name = this.#context.nameOf(key);
       const value = order.mayServe(name) ? this.#driver.near?.value(name, decode) : undefined;
       if (value === undefined) return undefined;
       this.#context.stats.read(true);

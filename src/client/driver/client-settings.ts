@@ -56,6 +56,8 @@ export interface KeepPlan {
   readonly tags: readonly string[];
   /** The prefix of the namespace that the tags belong to; "" for none. */
   readonly namespace: string;
+  /** The tags by which the views and namespaces around it remove its entries, in their stored form. */
+  readonly outerTags: readonly string[];
   readonly isPinned: boolean;
   readonly isEvictedLast: boolean;
 }

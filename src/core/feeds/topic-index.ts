@@ -1,6 +1,7 @@
 // Finds the subscriptions (feeds) that match a key or a pub/sub channel. A lookup costs one map access for
 // the name, plus one for each distinct prefix length, however many subscriptions there are.
 
+import { namesOf } from "../../base/keys/nested-names.ts";
 import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import type { Topic } from "../messages/subscriptions.ts";
 import { isRecordKey } from "../store/entry.ts";
@@ -60,9 +61,10 @@ export class TopicIndex<Feed extends { readonly plan: Topic }> {
     const feeds = [...(keyspace.get("") ?? NONE)];
     if (isReservedKey(key)) return feeds;
     for (const feed of keys.get(key) ?? NONE) feeds.push(feed);
+    const names = namesOf(key);
     for (const length of this.#lengths.keys()) {
-      if (length > key.length) continue;
-      for (const feed of prefixes.get(key.slice(0, length)) ?? NONE) feeds.push(feed);
+      const starts = names.filter((name) => length <= name.length).map((name) => name.slice(0, length));
+      for (const start of new Set(starts)) for (const feed of prefixes.get(start) ?? NONE) feeds.push(feed);
     }
     return feeds;
   }

@@ -5,6 +5,7 @@
 // the keys of one hash, has to list and sort the whole slot for each reply.
 
 import type { Slot } from "../../base/ids.ts";
+import { isWithin, storedStartOf } from "../../base/keys/nested-names.ts";
 import { databaseOf } from "../../base/keys/redis-key-encoding.ts";
 import type { ScanReply } from "../messages/replies.ts";
 import type { ScanRequest } from "../messages/requests.ts";
@@ -67,7 +68,8 @@ class KeyPage {
     const { count } = store.digest(slot);
     const isCounted = this.visited + count <= SCAN_HEADS_MAX;
     if (isCounted) this.visited += count;
-    for (const head of store.heads(slot, { hash: from, key: "" }, isCounted ? this.#range.prefix : "")) {
+    const start = isCounted ? storedStartOf(this.#range.prefix) : "";
+    for (const head of store.heads(slot, { hash: from, key: "" }, start)) {
       const mayExamine = isCounted || ++this.visited <= SCAN_HEADS_MAX;
       if (mayExamine && (!this.#isWanted(head) || this.#maybeAdd(head.key))) continue;
       // A cursor cannot point between keys of one hash, so they all go to the next page.
@@ -96,7 +98,7 @@ class KeyPage {
   #isWanted(head: EntryHead): boolean {
     const { prefix } = this.#range;
     if (head.size === undefined || isExpired(head, this.#wallMs) || isRecordKey(head.key)) return false;
-    return head.key.startsWith(prefix) && databaseOf(head.key) === databaseOf(prefix);
+    return isWithin(head.key, prefix) && databaseOf(head.key) === databaseOf(prefix);
   }
 
   #maybeAdd(key: string): boolean {

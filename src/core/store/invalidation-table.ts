@@ -17,7 +17,9 @@
 // A numbered database (`base/keys/redis-key-encoding.ts`) has one rule, that of its prefix, which is never
 // retired. All other rules apply only to database 0, so the prefix "" flushes that database.
 
+import { DIGEST_PATH, NAMESPACE_MARK, namesOf } from "../../base/keys/nested-names.ts";
 import { databaseOf, databasePrefix, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
+import { readUtf8 } from "../../base/text/utf8.ts";
 import type { ValueFormat } from "../messages/values.ts";
 import { hasMetadata, tagChecksumOf, tagHashesOf, tagsOf } from "../shared/entry-metadata.ts";
 import { isRecordKey } from "./entry.ts";
@@ -126,9 +128,10 @@ export class InvalidationTable {
     if (database !== 0) return this.#prefixes.get(databasePrefix(database));
     // Never invalidate a transaction's commit record: the transaction may have keys in other databases.
     if (isRecordKey(key)) return undefined;
-    let newest: Stamp | undefined;
-    for (const length of this.#lengths.keys())
-      if (length <= key.length) newest = newerOf(newest, this.#prefixes.get(key.slice(0, length)));
+    let newest = this.#newestPrefixOf(key);
+    if (this.#lengths.size > 0 && key.includes(NAMESPACE_MARK))
+      for (const name of outerNamesOf(key, format, value))
+        newest = newerOf(newest, this.#newestPrefixOf(name));
     if (this.#tags.size + this.#tagged.version === 0 || !hasMetadata(format, value)) return newest;
     const hashes = tagHashesOf(value);
     if (hashes.length > 0) newest = newerOf(newest, this.#tagged);
@@ -139,6 +142,13 @@ export class InvalidationTable {
       for (const rule of rules)
         if (rule.checksum === 0 || rule.checksum === checksum) newest = newerOf(newest, rule);
     }
+    return newest;
+  }
+
+  #newestPrefixOf(name: string): Stamp | undefined {
+    let newest: Stamp | undefined;
+    for (const length of this.#lengths.keys())
+      if (length <= name.length) newest = newerOf(newest, this.#prefixes.get(name.slice(0, length)));
     return newest;
   }
 
@@ -247,6 +257,16 @@ export class InvalidationTable {
     if (count === 0) this.#lengths.delete(name.length);
     else this.#lengths.set(name.length, count);
   }
+}
+
+/** The names of an entry in the namespaces around its own. Where the key has a digest, tags give them. */
+function outerNamesOf(key: string, format: ValueFormat, value: Uint8Array | undefined): readonly string[] {
+  const names = namesOf(key).slice(1);
+  if (!key.includes(DIGEST_PATH) || !hasMetadata(format, value)) return names;
+  const parents = tagsOf(value)
+    .map((tag) => readUtf8(tag, 0, tag.length) ?? "")
+    .filter((tag) => tag.endsWith(DIGEST_PATH));
+  return [...names, ...parents.flatMap(namesOf)];
 }
 
 function newerOf(one: Stamp | undefined, other: Stamp | undefined): Stamp | undefined {

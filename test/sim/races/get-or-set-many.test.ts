@@ -5,6 +5,7 @@ import type { Cache } from "../../../src/client/cache.ts";
 import { loaded } from "../../../src/client/features/loading/options.ts";
 import { LoadLeases } from "../../../src/core/loading/load-leases.ts";
 import { budget } from "../../support/budget.ts";
+import { byKey } from "../../support/by-key.ts";
 import { sleep } from "../virtual/timers.ts";
 import { prngFor } from "../world/randomness.ts";
 import { startScene } from "./client-scene.ts";
@@ -30,10 +31,10 @@ test("getOrSetMany loads each missing key once, in one call, and returns the val
 
   const values = await own(async (cache) => {
     void cache.set("v:b", "cached");
-    return cache.view("v:").getOrSetMany(["c", "b", "a", "c"], load);
+    return cache.view("v:").getOrSetMany(["c", "b", "a", "c"], byKey(load));
   });
   await wait(50);
-  const again = await other((cache) => cache.view("v:").getOrSetMany(new Set(["a", "c"]), load));
+  const again = await other((cache) => cache.view("v:").getOrSetMany(new Set(["a", "c"]), byKey(load)));
 
   expect([values, again, queries]).toEqual([["C", "cached", "A", "C"], ["A", "C"], [["c", "a"]]]);
   expect(await own(async (cache) => cache.stats())).toMatchObject({ hits: 1, misses: 3, loads: 1 });
@@ -48,7 +49,12 @@ test("getOrSetMany does not call load when the list is empty", async () => {
 test("getOrSetMany gives each place of a repeated key its own copy", async () => {
   const { own } = await startScene();
 
-  const [first, second] = await own((cache) => cache.getOrSetMany(["a", "a"], () => [{ at: new Date(0) }]));
+  const [first, second] = await own((cache) =>
+    cache.getOrSetMany(
+      ["a", "a"],
+      byKey(() => [{ at: new Date(0) }]),
+    ),
+  );
 
   expect(first).toEqual(second);
   expect(first).not.toBe(second);
@@ -70,17 +76,15 @@ test("getOrSetMany stores a Map's rows with their own options, absences for empt
     expect(await cache.has("foreign")).toBe(false);
     expect(await cache.getOrSetMany(["none"], never)).toEqual([undefined]);
     await sleep(600);
-    expect(await cache.getOrSetMany(["none"], upper)).toEqual(["NONE"]);
+    expect(await cache.getOrSetMany(["none"], byKey(upper))).toEqual(["NONE"]);
   });
 });
 
 test.each<[string, (keys: string[]) => unknown]>([
-  ["an array of 1 rows for 2 keys", () => [1]],
-  ["an array of 3 rows for 2 keys", () => [1, 2, 3]],
-  ["an array after it had reordered its keys", (keys) => keys.sort()],
+  ["an array", () => [1, 2]],
   ["a Map with a key that is not a string", () => new Map([[1, "one"]])],
-  ["neither a Map nor an array", () => ({ 1: "one" })],
-  ["neither a Map nor an array", () => undefined],
+  ["something other than a Map", () => ({ 1: "one" })],
+  ["something other than a Map", () => undefined],
 ])("getOrSetMany rejects, stores nothing and frees the keys when load returns %s", async (text, load) => {
   const { own, other, msOf } = await startScene();
 
@@ -88,7 +92,14 @@ test.each<[string, (keys: string[]) => unknown]>([
     cache.getOrSetMany(["2", "1"], load as never, { emptyFor: "1h" }).catch((thrown) => thrown),
   );
   const ms = await other((cache) =>
-    msOf(async () => expect(await cache.getOrSetMany(["2", "1"], () => ["b", "a"])).toEqual(["b", "a"])),
+    msOf(async () =>
+      expect(
+        await cache.getOrSetMany(
+          ["2", "1"],
+          byKey(() => ["b", "a"]),
+        ),
+      ).toEqual(["b", "a"]),
+    ),
   );
 
   expect(error).toMatchObject({ code: "ERR_INVALID_ARGUMENT", details: { operation: "getOrSetMany" } });
@@ -101,7 +112,7 @@ test("getOrSetMany stores no row that was written, deleted or invalidated during
   const keys = ["set", "deleted", "tagged", "view:cleared", "kept"];
   const load = () => sleep(500).then(() => keys.map((key) => loaded("old", { tags: [key] })));
 
-  const [call] = await own(async (cache) => [cache.getOrSetMany(keys, load)]);
+  const [call] = await own(async (cache) => [cache.getOrSetMany(keys, byKey(load))]);
   await wait(50);
   await other((cache) =>
     Promise.all([
@@ -127,10 +138,19 @@ test("getOrSetMany does not return a row that was loaded before its client's del
   const { own } = await startScene();
 
   const values = await own(async (cache) => {
-    void cache.getOrSetMany(["a", "b"], () => sleep(100).then(() => ["old", "old"]));
+    void cache.getOrSetMany(
+      ["a", "b"],
+      byKey(async () => {
+        await sleep(100);
+        return ["old", "old"];
+      }),
+    );
     await sleep(50);
     void cache.delete("a");
-    return cache.getOrSetMany(["a", "b"], (keys) => keys.map(() => "new"));
+    return cache.getOrSetMany(
+      ["a", "b"],
+      byKey((keys) => keys.map(() => "new")),
+    );
   });
 
   expect(values).toEqual(["new", "old"]);
@@ -149,7 +169,7 @@ describe("getOrSetMany with stale rows", () => {
     const { own, other, wait, msOf } = await startStale();
     const { queries, load } = source(300);
     const read = (cache: Cache) =>
-      msOf(async () => expect(await cache.getOrSetMany(["a", "b"], load)).toEqual(["stale", "stale"]));
+      msOf(async () => expect(await cache.getOrSetMany(["a", "b"], byKey(load))).toEqual(["stale", "stale"]));
 
     const ms = [await own(read), await other(read)];
     await wait(2_000);
@@ -162,16 +182,42 @@ describe("getOrSetMany with stale rows", () => {
     const { own } = await startStale();
     const { queries, load } = source();
 
-    const values = await own((cache) => cache.getOrSetMany(["a", "c"], load));
+    const values = await own((cache) => cache.getOrSetMany(["a", "c"], byKey(load)));
 
     expect([values, queries]).toEqual([["stale", "C"], [["a", "c"]]]);
+  });
+
+  test("passes them to load in the caller's order, among the missing rows", async () => {
+    const { own } = await startStale();
+    const { queries, load } = source();
+
+    await own((cache) => cache.getOrSetMany(["d", "b", "c", "a", "d"], byKey(load)));
+
+    expect(queries).toEqual([["d", "b", "c", "a"]]);
+  });
+
+  test("keeps a row whose refresh gives an Error, and reports it to onError", async () => {
+    const { own, wait } = await startStale();
+    const [error, onError] = [new Error("no row"), vi.fn()];
+    const load = byKey(() => [error, "new"]);
+
+    await own((cache) => cache.getOrSetMany(["a", "b"], load, { onError }));
+    await wait(100);
+
+    expect(onError.mock.calls).toEqual([[error, { key: "a" }]]);
+    expect(await own((cache) => cache.getOrSetMany(["a", "b"], never))).toEqual(["stale", "new"]);
   });
 
   test("reports each key of a failed refresh to onError, and keeps the rows", async () => {
     const { own, wait } = await startStale();
     const failed: string[] = [];
     const options = { onError: (_: unknown, { key }: { key: string }) => failed.push(key) };
-    const read = (cache: Cache) => cache.getOrSetMany(["a", "b"], () => Promise.reject(new Error()), options);
+    const read = (cache: Cache) =>
+      cache.getOrSetMany(
+        ["a", "b"],
+        byKey(() => Promise.reject(new Error())),
+        options,
+      );
 
     await own(read);
     await wait(100);
@@ -189,7 +235,7 @@ test("getOrSetMany refreshes rows ahead of their expiry, so that a frequent read
 
   const { misses } = await own(async (cache) => {
     for (let count = 0; count < 600; count++)
-      await Promise.all([cache.getOrSetMany(["a", "b"], load, "2s"), sleep(5)]);
+      await Promise.all([cache.getOrSetMany(["a", "b"], byKey(load), "2s"), sleep(5)]);
     return cache.stats();
   });
 
@@ -203,7 +249,7 @@ test("getOrSetMany refreshes the rows of a popular list together, ahead of their
 
   await own(async (cache) => {
     for (let count = 0; count < 150; count++)
-      await Promise.all([cache.getOrSetMany(keysOf(40), load, "2s"), sleep(20)]);
+      await Promise.all([cache.getOrSetMany(keysOf(40), byKey(load), "2s"), sleep(20)]);
   });
 
   expect(queries.length).toBeGreaterThan(1);
@@ -219,8 +265,8 @@ describe("getOrSetMany beside other callers", () => {
     const values = await own((cache) =>
       Promise.all([
         one(cache, "a"),
-        cache.getOrSetMany(["a", "b", "c"], load),
-        cache.getOrSetMany(["d", "c", "b"], load),
+        cache.getOrSetMany(["a", "b", "c"], byKey(load)),
+        cache.getOrSetMany(["d", "c", "b"], byKey(load)),
         sleep(50).then(() => one(cache, "d")),
       ]),
     );
@@ -237,7 +283,9 @@ describe("getOrSetMany beside other callers", () => {
       const lists = [keysOf(60), keysOf(60, 20).reverse()];
       const begin = (index: number) => async (cache: Cache) => [
         msOf(async () =>
-          expect(await cache.getOrSetMany(lists[index]!, sources[index]!.load)).toEqual(upper(lists[index]!)),
+          expect(await cache.getOrSetMany(lists[index]!, byKey(sources[index]!.load))).toEqual(
+            upper(lists[index]!),
+          ),
         ),
       ];
 
@@ -257,15 +305,122 @@ describe("getOrSetMany beside other callers", () => {
 
     const [failed] = await other(async (cache) => [
       cache
-        .getOrSetMany(keysOf(6), () => sleep(200).then(() => Promise.reject(error)))
+        .getOrSetMany(
+          keysOf(6),
+          byKey(() => sleep(200).then(() => Promise.reject(error))),
+        )
         .catch((thrown) => thrown),
     ]);
     await wait(100);
-    const values = await own((cache) => cache.getOrSetMany(keysOf(8), load));
+    const values = await own((cache) => cache.getOrSetMany(keysOf(8), byKey(load)));
 
     expect([await failed, values]).toEqual([error, upper(keysOf(8))]);
-    expect(queries.map((keys) => keys.toSorted())).toEqual([keysOf(2, 6), keysOf(6)]);
+    expect(queries).toEqual([keysOf(2, 6), keysOf(6)]);
   });
+});
+
+test("getOrSetMany passes the keys in the caller's order when some are refreshed ahead of their expiry", async () => {
+  const { own } = await startScene();
+  const { queries, load } = source(200);
+
+  await own(async (cache) => {
+    for (let count = 0; count < 100; count++) {
+      await Promise.all([cache.getOrSetMany(["a", "b"], byKey(load), "1s"), cache.delete("a"), sleep(5)]);
+      await cache.delete("a");
+    }
+  });
+
+  expect(queries.filter(({ length }) => length === 2).length).toBeGreaterThan(1);
+  expect(queries).toEqual(queries.map((keys) => keys.toSorted()));
+});
+
+test.each([
+  [3, "an Error", (error: Error) => error],
+  [3, "an Error in loaded()", (error: Error) => loaded(error, { ttl: "1h" })],
+  [1_100, "an Error", (error: Error) => error],
+])(
+  "getOrSetMany of %i keys rejects with %s in a row's place, and stores the other rows",
+  async (count, _, rowOf) => {
+    const { own, other, wait } = await startScene();
+    const [error, keys] = [new Error("no row"), keysOf(count)];
+    const load = byKey(() => [rowOf(error), ...upper(keys.slice(1))]);
+
+    await expect(own((cache) => cache.getOrSetMany<unknown>(keys, load))).rejects.toBe(error);
+    await wait(500);
+
+    expect(await other((cache) => cache.getMany(keys))).toEqual([undefined, ...upper(keys.slice(1))]);
+  },
+);
+
+describe("a failed load beside other callers of its client", () => {
+  const fail = () => sleep(200).then(() => Promise.reject(new Error("invalid id")));
+
+  test.each<[string, (cache: Cache) => Promise<unknown>]>([
+    ["a list's load throws", (cache) => cache.getOrSetMany(["a", "b", "bad"], fail)],
+    ["a list's load is late", (cache) => cache.getOrSetMany(["a", "b"], never, { loadTimeout: 200 })],
+    [
+      "a list's load returns an array",
+      (cache) => cache.getOrSetMany(["a", "b"], () => sleep(200).then(() => [1, 2] as never)),
+    ],
+    [
+      "a list's rows are Errors",
+      (cache) =>
+        cache.getOrSetMany(
+          ["a", "b"],
+          byKey((keys) => sleep(200).then(() => keys.map(() => new Error()))),
+        ),
+    ],
+    ["getOrSet's load throws", (cache) => cache.getOrSet("a", fail)],
+  ])("getOrSetMany and getOrSet run their own load when %s", async (_, first) => {
+    const { own } = await startScene();
+
+    const results = await own(async (cache) => {
+      const failed = first(cache).catch(() => "failed");
+      await sleep(100);
+      return Promise.all([
+        failed,
+        cache.getOrSetMany(["a", "c"], byKey(upper)),
+        cache.getOrSet("b", () => "B"),
+      ]);
+    });
+
+    expect(results).toEqual(["failed", ["A", "C"], "B"]);
+  });
+
+  test("50 equal lists fail with their own errors within the time of four loads when the source is down", async () => {
+    const { own, msOf } = await startScene();
+    const read = (cache: Cache, name: string) =>
+      cache
+        .getOrSetMany(["a", "b"], () => sleep(500).then(() => Promise.reject(name)))
+        .catch((error) => error);
+
+    const ms = await own((cache) =>
+      msOf(async () =>
+        expect(await Promise.all(keysOf(50).map((name) => read(cache, name)))).toEqual(keysOf(50)),
+      ),
+    );
+
+    expect(ms).toBeLessThan(2_000);
+  });
+});
+
+test.each<[string, (cache: Cache, wrapped: object) => Promise<unknown>]>([
+  ["set", (cache, wrapped) => cache.set("k", wrapped)],
+  ["setMany", (cache, wrapped) => cache.setMany([["k", wrapped]])],
+  ["a transaction", (cache, wrapped) => cache.transaction((tx) => tx.set("k", wrapped))],
+  ["a hash's set", (cache, wrapped) => cache.hash("k").set("field", wrapped)],
+  ["publish", (cache, wrapped) => cache.publish("k", wrapped)],
+  ["getOrSet, within its value", (cache, wrapped) => cache.getOrSet("k", () => [wrapped])],
+  ["getOrSet, as a copy", (cache, wrapped) => cache.getOrSet("k", () => ({ ...wrapped, more: 1 }))],
+  ["getOrSet, wrapped twice", (cache, wrapped) => cache.getOrSet("k", () => loaded(wrapped, {}))],
+])("the result of loaded() is refused by %s", async (_, call) => {
+  const { own } = await startScene();
+
+  await expect(own((cache) => call(cache, loaded({ id: 1 }, { ttl: "1m" })))).rejects.toMatchObject({
+    code: "ERR_INVALID_ARGUMENT",
+    message: expect.stringContaining("loaded()"),
+  });
+  expect(await own((cache) => cache.has("k"))).toBe(false);
 });
 
 describe("getOrSetMany with a load that hangs", () => {
@@ -286,7 +441,7 @@ describe("getOrSetMany with a load that hangs", () => {
       const call = cache.getOrSetMany(keysOf(5), hang, { loadTimeout: 200, signal: abort.signal });
       return expect(call).rejects.toMatchObject(error);
     });
-    const ms = await other((cache) => msOf(() => cache.getOrSetMany(keysOf(5), upper)));
+    const ms = await other((cache) => msOf(() => cache.getOrSetMany(keysOf(5), byKey(upper))));
 
     expect(reason).toMatchObject(error);
     expect(ms).toBeLessThan(200);
@@ -299,7 +454,9 @@ describe("getOrSetMany with a load that hangs", () => {
       sleep(200).then(() => keys.map(() => signal.aborted));
 
     const results = await own(async (cache) => {
-      const list = cache.getOrSetMany(["a", "b"], load, { signal: abort.signal }).catch((reason) => reason);
+      const list = cache
+        .getOrSetMany(["a", "b"], byKey(load), { signal: abort.signal })
+        .catch((reason) => reason);
       void sleep(150).then(() => abort.abort("aborted"));
       await sleep(100);
       return Promise.all([list, cache.getOrSet("b", never)]);
@@ -318,7 +475,7 @@ test.each([0, 1, 2, 3, 4, 6, 8])("getOrSetMany frees its keys when it is aborted
     return expect(cache.getOrSetMany(keysOf(20), never, { signal: abort.signal })).rejects.toBe("aborted");
   });
 
-  expect(await other((cache) => msOf(() => cache.getOrSetMany(keysOf(20), upper)))).toBeLessThan(300);
+  expect(await other((cache) => msOf(() => cache.getOrSetMany(keysOf(20), byKey(upper))))).toBeLessThan(300);
 });
 
 describe("getOrSetMany with a load that requests each row's parent", () => {
@@ -326,9 +483,9 @@ describe("getOrSetMany with a load that requests each row's parent", () => {
     cache: Cache,
     keys: string[],
     load: (keys: string[]) => Promise<string[]>,
-  ) => Promise<string[]>;
+  ) => Promise<(string | undefined)[]>;
   const READS: [string, Read][] = [
-    ["getOrSetMany", (cache, keys, load) => cache.getOrSetMany(keys, load)],
+    ["getOrSetMany", (cache, keys, load) => cache.getOrSetMany(keys, byKey(load))],
     [
       "getOrSet",
       (cache, keys, load) =>
@@ -336,7 +493,7 @@ describe("getOrSetMany with a load that requests each row's parent", () => {
     ],
   ];
   /** Returns the path from the root to each key. */
-  function pathsOf(cache: Cache, read: Read, parents: Readonly<Record<string, string>>): Promise<string[]> {
+  function pathsOf(cache: Cache, read: Read, parents: Readonly<Record<string, string>>) {
     const load = async (keys: string[]): Promise<string[]> => {
       const children = keys.filter((key) => key in parents);
       const paths = await read(
@@ -346,7 +503,7 @@ describe("getOrSetMany with a load that requests each row's parent", () => {
       );
       return keys.map((key) => `${paths[children.indexOf(key)] ?? ""}/${key}`);
     };
-    return cache.getOrSetMany(["a", "b", "c"], load);
+    return cache.getOrSetMany(["a", "b", "c"], byKey(load));
   }
 
   test.each(READS)("returns and stores the rows when %s requests keys of the same load", async (_, read) => {
@@ -370,7 +527,7 @@ describe("getOrSetMany with a load that requests each row's parent", () => {
           const [path] = await read(cache, wanted, load);
           return missing.map((key) => `${key in parents ? path : ""}/${key}`);
         };
-        return [cache.getOrSetMany(keys, load)];
+        return [cache.getOrSetMany(keys, byKey(load))];
       };
       const second = clients === "one client" ? own : other;
 
@@ -397,12 +554,12 @@ describe("getOrSetMany with over a thousand keys", () => {
   test("waits for another client's load with a few hundred requests at a time, and loads no key", async () => {
     const { own, other, wait } = await startScene();
     const { queries, load } = source(800);
-    const [first] = await other(async (cache) => [cache.getOrSetMany(keys, load)]);
+    const [first] = await other(async (cache) => [cache.getOrSetMany(keys, byKey(load))]);
     while (queries.length === 0) await wait(10);
 
     const claims = vi.spyOn(LoadLeases.prototype, "claim");
     onTestFinished(() => claims.mockRestore());
-    const [second] = await own(async (cache) => [cache.getOrSetMany(keys, load)]);
+    const [second] = await own(async (cache) => [cache.getOrSetMany(keys, byKey(load))]);
     await wait(500);
     const polls = claims.mock.calls.filter(([, { waitMs }]) => waitMs > 0);
     const startMs = polls[0]![2].wallMs;
@@ -420,7 +577,7 @@ describe("getOrSetMany with over a thousand keys", () => {
     await other(async (cache) => void cache.getOrSetMany(keys, fail).catch(() => {}));
     while (failing.queries.length === 0) await wait(10);
 
-    expect(await own((cache) => cache.getOrSetMany(keys, load))).toEqual(upper(keys));
+    expect(await own((cache) => cache.getOrSetMany(keys, byKey(load)))).toEqual(upper(keys));
     expect(queries.map(({ length }) => length)).toEqual([keys.length]);
   });
 
@@ -433,7 +590,12 @@ describe("getOrSetMany with over a thousand keys", () => {
       },
     };
 
-    await own((cache) => cache.getOrSetMany(keys, () => keys.map(() => row)));
+    await own((cache) =>
+      cache.getOrSetMany(
+        keys,
+        byKey(() => keys.map(() => row)),
+      ),
+    );
 
     expect(turns.size).toBeGreaterThan(1);
   });
@@ -443,7 +605,7 @@ test("getOrSetMany loads once within its timeout when the client is cut off, and
   const { own, cutOwn, msOf, wait } = await startScene();
   const { queries, load } = source();
   const read = (cache: Cache) =>
-    msOf(async () => expect(await cache.getOrSetMany(keysOf(50), load)).toEqual(upper(keysOf(50))));
+    msOf(async () => expect(await cache.getOrSetMany(keysOf(50), byKey(load))).toEqual(upper(keysOf(50))));
   cutOwn();
 
   const firstMs = await own(read);
@@ -463,7 +625,7 @@ test("getOrSetMany loads once when two of three nodes are down", async () => {
   world.crash("n1");
   world.crash("n2");
 
-  expect(await own((cache) => cache.getOrSetMany(keysOf(50), load))).toEqual(upper(keysOf(50)));
+  expect(await own((cache) => cache.getOrSetMany(keysOf(50), byKey(load)))).toEqual(upper(keysOf(50)));
   expect(queries).toHaveLength(1);
 });
 
@@ -471,7 +633,7 @@ test("close waits until the rows of getOrSetMany are stored", async () => {
   const { own, other } = await startScene();
 
   await own(async (cache) => {
-    const call = cache.getOrSetMany(keysOf(20), source(50).load);
+    const call = cache.getOrSetMany(keysOf(20), byKey(source(50).load));
     await Promise.all([call, cache.close()]);
   });
 
@@ -486,7 +648,7 @@ test("getOrSetMany loads 3,000 keys in one call, and the client's other calls do
   const { listMs, slowestMs } = await own(async (cache) => {
     let [isDone, slowestMs] = [false, 0];
     const list = msOf(async () => {
-      await cache.getOrSetMany(keys, load);
+      await cache.getOrSetMany(keys, byKey(load));
       expect(await cache.getMany(keys)).toEqual(upper(keys));
     }).finally(() => (isDone = true));
     while (!isDone) slowestMs = Math.max(slowestMs, await msOf(() => cache.get("other")));
@@ -511,9 +673,9 @@ test.each(keysOf(budget(12, 3)).map((_, index) => index + 1))(
     const reader = async (cache: Cache) => {
       for (let count = 0; count < 25; count++) {
         const [keys, least] = [keysOf(1 + prng.below(12), prng.below(12)), invalidated];
-        const rows = await cache.getOrSetMany(keys, load, { tags: ["rows"] });
-        expect(rows.map(({ key }) => key)).toEqual(keys);
-        expect(Math.min(...rows.map((row) => row.version))).toBeGreaterThanOrEqual(least);
+        const rows = await cache.getOrSetMany(keys, byKey(load), { tags: ["rows"] });
+        expect(rows.map((row) => row?.key)).toEqual(keys);
+        expect(Math.min(...rows.map((row) => row!.version))).toBeGreaterThanOrEqual(least);
         await sleep(prng.below(20));
       }
     };

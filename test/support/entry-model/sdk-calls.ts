@@ -2,6 +2,7 @@
 
 import { CollectionValue } from "../../../src/client/values/collection-value.ts";
 import type { Cache } from "../../../src/index.ts";
+import { byKey } from "../by-key.ts";
 import {
   type Kind,
   type Members,
@@ -98,7 +99,12 @@ const ANY_KIND: SdkCalls = {
     (isPresent) => !isPresent,
   ),
   getOrSetMany: storing(
-    (cache, own, each) => cache.getOrSetMany([own], () => [sdkValueOf(each)], each.call),
+    (cache, own, each) =>
+      cache.getOrSetMany(
+        [own],
+        byKey(() => [sdkValueOf(each)]),
+        each.call,
+      ),
     (isPresent) => !isPresent,
   ),
   "transaction set": storing((cache, own, each) =>

@@ -108,7 +108,7 @@ test("getOrSet reports a miss for all callers that wait for a load, and a hit af
 test("getOrSetMany reports a hit only if all keys hit, and its load runs inside its span", async () => {
   const load = (keys, { signal }) => {
     trace.getTracer("test").startSpan("query").end();
-    return keys.map(() => signal.aborted);
+    return new Map(keys.map((key) => [key, signal.aborted]));
   };
 
   await cache.set("list:1", true);

@@ -2,6 +2,7 @@
 
 import { expect } from "vitest";
 import type { Cache } from "../../../src/index.ts";
+import { byKey } from "../../support/by-key.ts";
 
 export async function expectFeaturesToWork(cache: Cache): Promise<void> {
   await cache.set("pinned", "value", { pinned: true });
@@ -37,7 +38,11 @@ export async function expectFeaturesToWork(cache: Cache): Promise<void> {
   const [one, other] = [cache.namespace(key), cache.namespace(`${key}2`)];
   for (const tenant of [one, other]) await tenant.set("a", "set", { tags: ["group"] });
   await one.invalidateTags("group");
-  const list = (tenant: Cache) => tenant.getOrSetMany(["a", "b"], (keys) => keys);
+  const list = (tenant: Cache) =>
+    tenant.getOrSetMany(
+      ["a", "b"],
+      byKey((keys) => keys),
+    );
   expect([await list(one), await list(other)]).toEqual([
     ["a", "b"],
     ["set", "b"],

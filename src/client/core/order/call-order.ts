@@ -23,6 +23,7 @@
 // 3. A bulk call enters all its tickets at once, and wants them as its window allows. A ticket that is wanted
 //    makes the earlier ones of its key wanted, so it does not wait for the rest of that bulk call.
 
+import { isWithin } from "../../../base/keys/nested-names.ts";
 import { ShortLivedMap } from "../../../base/structures/short-lived-map.ts";
 
 /**
@@ -289,7 +290,7 @@ function conflictOf<Call>(range: Subject, from: Ticket<Call> | undefined): Ticke
 function concerns(range: Subject, call: Subject, entryTags: EntryTags): boolean {
   if (range.access === "invalidate")
     return overlap(range.tags, call.tags) || (dependsOnEntry(call) && overlap(range.tags, entryTags));
-  return call.key.startsWith(range.key) && (range.access === "clear" || call.access !== "read");
+  return isWithin(call.key, range.key) && (range.access === "clear" || call.access !== "read");
 }
 
 function overlap(invalidated: readonly number[], tags: EntryTags): boolean {

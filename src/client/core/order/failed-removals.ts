@@ -4,6 +4,7 @@
 //
 // A repeat removes only what was stored up to the failed call's cutoff, so it is harmless however late it is.
 
+import { isWithin } from "../../../base/keys/nested-names.ts";
 import type { Step } from "./step.ts";
 
 /** The most removals that wait to be repeated. A further one is not repeated, and its error says so. */
@@ -78,7 +79,7 @@ export class FailedRemovals {
     let latestMs = names.key.get(key)?.cutoffMs ?? NO_CUTOFF;
     for (const tag of tags) latestMs = Math.max(latestMs, names.tag.get(tag)?.cutoffMs ?? NO_CUTOFF);
     for (const { name, cutoffMs } of names.prefix.values())
-      if (key.startsWith(name)) latestMs = Math.max(latestMs, cutoffMs);
+      if (isWithin(key, name)) latestMs = Math.max(latestMs, cutoffMs);
     return latestMs;
   }
 }

@@ -100,7 +100,7 @@ export class BulkCalls {
         for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
           for (const key of page) {
             if (isReservedKey(key)) continue;
-            yield key.slice(this.#context.prefix.length);
+            yield this.#context.ownKey(key);
             signal?.throwIfAborted();
           }
         }

@@ -6,6 +6,7 @@
 // at most half of its timeout. If the stream is not active by then, it begins by reporting a gap (possibly
 // lost events).
 
+import { isWithin } from "../../../base/keys/nested-names.ts";
 import type { Topic } from "../../../core/messages/subscriptions.ts";
 import { REQUEST_KINDS } from "../../../core/requests/request-kinds.ts";
 import { clearTimeout, setTimeout } from "../../../io/time/real-timers.ts";
@@ -82,5 +83,5 @@ function concerns(request: CallRequest, { type, name }: Topic): boolean {
   if (type === "channel") return request.kind === "post" && request.key === name;
   if (request.kind !== "write") return REQUEST_KINDS[request.kind].changesAnyKey === true;
   if (request.change.type === "commit") return true;
-  return type === "key" ? request.key === name : request.key.startsWith(name);
+  return type === "key" ? request.key === name : isWithin(request.key, name);
 }

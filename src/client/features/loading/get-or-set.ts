@@ -6,7 +6,6 @@ import { checkTtlOptions, invalidArgument, OPTION_NAMES, type Ttl } from "../../
 import type { CallContext } from "../../calls/call-context.ts";
 import { traceFailure } from "../../calls/diagnostics.ts";
 import { described, fromApplication } from "../../calls/failed-calls.ts";
-import { storedTag } from "../../calls/namespaces.ts";
 import type { SingleReads } from "../../calls/single-reads.ts";
 import type { NearGetOptions } from "../../driver/near-layer.ts";
 import { type LoadedRows, rowsOf } from "./loaded-rows.ts";
@@ -58,11 +57,11 @@ export class GetOrSet {
     }
   }
 
-  async callMany(
-    keys: Iterable<string>,
-    load: LoadMany<string, LoadedRows<unknown>>,
+  async callMany<T, Key extends string>(
+    keys: Iterable<Key>,
+    load: LoadMany<Key, LoadedRows<T>>,
     options?: LoadOptions | Ttl,
-  ): Promise<unknown[]> {
+  ): Promise<(T | undefined)[]> {
     const names = this.#context.fullKeys(keys);
     if (typeof load !== "function")
       throw invalidArgument("load", "a function that returns the values of its keys", load);
@@ -71,26 +70,24 @@ export class GetOrSet {
     if (this.#context.driver.isClosed) await this.#context.rejectClosed();
     checkMany(this.#context.caller(), "read", names);
     const run: ListPlan["load"] = async (missing, signal) => {
-      const own = missing.map((name) => name.slice(this.#context.prefix.length));
-      const passed = [...own];
-      return rowsOf(await runLoad(() => load(passed, { signal }), signal), { keys: own, passed }).map(
-        complete,
-      );
+      const own = missing.map((name) => this.#context.ownKey(name) as Key);
+      // The application gets a copy, which it may sort or empty.
+      return rowsOf(await runLoad(() => load([...own], { signal }), signal), own).map(complete);
     };
     const get = this.#entryGet;
     const local = this.#reads.localEntries(names, get, given);
     return this.#readThrough.getMany(
       { keys: names, load: run, ...common },
       { signal: given.signal, get, local },
-    );
+    ) as Promise<(T | undefined)[]>;
   }
 
   #resolve(load: object, given: LoadOptions): { common: CallPlan; complete(result: unknown): LoadedValue } {
-    const { driver, keep, prefix, stats } = this.#context;
+    const { driver, keep, stats } = this.#context;
     const { tags, loadTimeoutMs, complete } = resolveLoad(given, keep);
     const report = (error: unknown, name: string): void => {
       // Ignore errors of the `onError` handler itself: there is no caller to report them to.
-      new Promise((resolve) => resolve(given.onError?.(error, { key: name.slice(prefix.length) }))).catch(
+      new Promise((resolve) => resolve(given.onError?.(error, { key: this.#context.ownKey(name) }))).catch(
         () => undefined,
       );
     };
@@ -105,7 +102,7 @@ export class GetOrSet {
       ((work: Promise<void>, name: string): void =>
         void new Promise((resolve) => resolve(extend(work))).catch((error: unknown) => onError(error, name)));
     const common = {
-      tags: tags.map((tag) => driver.hashes.hash32(storedTag(tag, keep.namespace))),
+      tags: tags.map((tag) => driver.hashes.hash32(tag)),
       timeoutMs: this.#context.timeoutOf(given),
       isPatient: given.timeout === undefined && !driver.options.isTimeoutGiven,
       loadTimeoutMs,

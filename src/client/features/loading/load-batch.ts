@@ -4,6 +4,9 @@
 // It never waits for a key that another caller loads, so callers with overlapping lists cannot wait for each
 // other in a circle. If such a load fails, its keys come here later, and form a further batch.
 
+import { nextTurn } from "../../../io/time/real-timers.ts";
+import { fromApplication } from "../../calls/failed-calls.ts";
+import { kindOf } from "../../values/object-kinds.ts";
 import type { LoadRunner } from "./load-runner.ts";
 import type { KeyLoad, ListPlan, LoadedValue, LoaderPorts } from "./loader-types.ts";
 import { inSlices } from "./slices.ts";
@@ -40,7 +43,10 @@ export class LoadBatch {
     );
   }
 
-  /** Loads the keys that were added and are still wanted. Later ones run by themselves, after a pause. */
+  /**
+   * Loads the keys that were added and are still wanted, in the order of the list. Later ones run by
+   * themselves, after a pause.
+   */
   run(): void {
     this.#hasRun = true;
     const wanted: Member[] = [];
@@ -49,15 +55,37 @@ export class LoadBatch {
       else wanted.push(member);
     }
     if (wanted.length === 0) return;
+    const positions = new Map<string, number>();
+    for (const key of this.#list.keys) if (!positions.has(key)) positions.set(key, positions.size);
+    wanted.sort((a, b) => positions.get(a.key)! - positions.get(b.key)!); // every member is in the list
     const keys = wanted.map(({ key }) => key);
     const signal = whenAllAbort(wanted);
     void this.#runner
       .run(wanted, this.#list, () => this.#list.load(keys, signal))
       .then(
-        (rows) => inSlices(wanted, ({ resolve }, index) => resolve(rows[index]!)),
+        (rows) => this.#settle(wanted, rows),
         (error: unknown) => inSlices(wanted, ({ reject }) => reject(error)),
       );
   }
+
+  /** An `Error` in a row's place fails that key, as in DataLoader. */
+  async #settle(members: readonly Member[], rows: readonly LoadedValue[]): Promise<void> {
+    const failed: (readonly [Member, unknown])[] = [];
+    await inSlices(members, (member, index) => {
+      const row = rows[index]!; // one row for each member
+      if (isError(row.value)) failed.push([member, fromApplication(row.value)]);
+      else member.resolve(row);
+    });
+    if (failed.length === 0) return;
+    this.#list.stats.count("loadErrors");
+    // A failed key ends the call, which would abandon the other rows if they were not yet being stored.
+    await nextTurn();
+    await inSlices(failed, ([member, error]) => member.reject(error));
+  }
+}
+
+function isError(value: unknown): boolean {
+  return typeof value === "object" && value !== null && kindOf(value) === "error";
 }
 
 /** Returns a signal that aborts when all loads have. It listens to one of them at a time. */

@@ -1,29 +1,19 @@
 // Checks what the `load` function of `getOrSetMany` returns. A row that is matched with the wrong key, or
-// taken for absent, would stay in the cache, so a doubtful result is refused as a whole.
+// taken for absent, would stay in the cache, so a doubtful result is refused as a whole. That includes every
+// array: `where id in (...)` returns its rows in any order.
 
 import { CacheError } from "../../../base/errors.ts";
 
-/** What the `load` function of `getOrSetMany` returns: a Map by key, or an array in the order of its keys. */
-export type LoadedRows<T> = ReadonlyMap<string, T> | readonly T[];
+/** What the `load` function of `getOrSetMany` returns: each key's row, or the error of loading it. */
+export type LoadedRows<T> = ReadonlyMap<string, T | Error>;
 
 /**
- * Returns the row of each key; `undefined` where a Map has none. A Map's other keys are ignored.
+ * Returns the row of each key; `undefined` where the Map has none. Its other keys are ignored.
  *
- * @param passed The copy of `keys` that `load` has received, and may have changed.
  * @throws {CacheError} ERR_INVALID_ARGUMENT
  */
-export function rowsOf(
-  result: unknown,
-  { keys, passed }: Readonly<Record<"keys" | "passed", readonly string[]>>,
-): readonly unknown[] {
-  if (Array.isArray(result)) {
-    if (result.length !== keys.length)
-      throw refusal(`an array of ${result.length} rows for ${keys.length} keys`);
-    if (passed.length === keys.length && passed.some((key, index) => key !== keys[index]))
-      throw refusal("an array after it had reordered its keys");
-    return Array.from(result);
-  }
-  if (!isMap(result)) throw refusal("neither a Map nor an array");
+export function rowsOf(result: unknown, keys: readonly string[]): readonly unknown[] {
+  if (!isMap(result)) throw refusal(Array.isArray(result) ? "an array" : "something other than a Map");
   const rows = keys.map((key) => result.get(key));
   if (rows.includes(undefined))
     for (const key of result.keys())
@@ -38,7 +28,7 @@ function isMap(value: unknown): value is ReadonlyMap<unknown, unknown> {
 }
 
 function refusal(what: string): CacheError {
-  const advice = "return a Map by key, or an array with one item for each key in their order";
+  const advice = "return a Map by key, such as new Map(rows.map((row) => [String(row.id), row]))";
   const options = { details: { argument: "load" }, applied: "no" } as const;
   return new CacheError("ERR_INVALID_ARGUMENT", `The function load returned ${what}: ${advice}`, options);
 }

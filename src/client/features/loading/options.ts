@@ -1,5 +1,6 @@
 // The options of `getOrSet`, and their validation.
 
+import { CacheError } from "../../../base/errors.ts";
 import { shareAcrossCopies } from "../../../base/shared-class.ts";
 import {
   type CallOptions,
@@ -11,6 +12,7 @@ import {
   type Ttl,
 } from "../../calls/arguments.ts";
 import { checkPeriod, millisecondsOf, resolveKeep } from "../../calls/keep-options.ts";
+import { storedTags } from "../../calls/namespaces.ts";
 import type { KeepPlan, WaitUntil } from "../../driver/client-settings.ts";
 import type { LoadedValue } from "./loader-types.ts";
 
@@ -50,7 +52,7 @@ export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
     throw invalidArgument("waitUntil", "a function", given.waitUntil);
   const emptyMs = given.emptyFor === undefined ? 0 : checkPeriod("emptyFor", given.emptyFor);
   return {
-    tags: keep.tags,
+    tags: storedTags(keep),
     loadTimeoutMs: given.loadTimeout === undefined ? 0 : checkDuration("loadTimeout", given.loadTimeout),
     complete: (result: unknown) => completeLoaded(result, keep, emptyMs),
   };
@@ -60,6 +62,8 @@ export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
 class Loaded {
   readonly value: unknown;
   readonly options: KeepOptions & Pick<LoadOptions, "emptyFor">;
+  /** Makes the encoder refuse the wrapper. As an own property, it is also in a copy made by spreading. */
+  readonly toJSON = refuseToStore;
 
   constructor(value: unknown, options: Loaded["options"]) {
     this.value = value;
@@ -68,9 +72,18 @@ class Loaded {
 }
 shareAcrossCopies(Loaded, "Loaded");
 
+function refuseToStore(): never {
+  throw new CacheError(
+    "ERR_INVALID_ARGUMENT",
+    "Cannot store the result of loaded() here: return it from load, or as a row in the Map of getOrSetMany. Other calls take its options as an argument",
+    { details: { argument: "value" }, applied: "no" },
+  );
+}
+
 /**
  * Wraps the result of `load` with storage options that are known only after loading. Omitted options come
- * from the call. With a `ttl` of 0 or less, or NaN, the value is returned but not stored.
+ * from the call. With a `ttl` of 0 or less, or NaN, the value is returned but not stored. Only the whole
+ * result, or a row of `getOrSetMany`, can be wrapped: anywhere else, the wrapper is refused.
  *
  * @example
  * ```ts

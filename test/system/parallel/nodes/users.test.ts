@@ -27,6 +27,7 @@ const USERS = [
     PREFIXES.map((prefix) => ({ name: nameOf(name, prefix), classes: [name], prefixes: [prefix] })),
   ),
   { name: "app", classes: ["read", "write", "delete"], prefixes: ["a:", "b:"] },
+  { name: "tenant", classes: ["read", "write", "delete"], prefixes: ["%ns/acme:"] },
 ] as const;
 
 function nameOf(commandClass: CommandClass, prefix: string): string {
@@ -210,6 +211,24 @@ describe("Users of the SDK", () => {
     expect(await admin.size()).toBe(6);
     expect(await outcomeOf((await connectAs("delete-all")).clear())).toBe("done");
     expect(await admin.size()).toBe(0);
+  });
+
+  test("reach the namespaces within their own at both ports, and none beside it", async () => {
+    const [cache, redis] = [await connectAs("tenant"), await redisAs("tenant")];
+    const nested = cache.namespace("acme").namespace("eu");
+
+    await nested.set("k", "v");
+
+    await expectListed(() => cache.keys(), ["%ns/acme/eu:k"]);
+    expect(await redis.ask("GET %ns/acme/eu:k")).toBe("$1\r\nv\r\n");
+    for (const other of [
+      cache.namespace("acme2"),
+      cache.namespace("acme/eu"),
+      cache.namespace("eu").namespace("acme"),
+    ])
+      expect(await outcomeOf(other.get("k"))).toBe("forbidden");
+    await nested.clear();
+    expect(await nested.has("k")).toBe(false);
   });
 
   test("are refused with a wrong secret, a wrong name, or the cluster's secret, all in the same words", async () => {

@@ -4,6 +4,7 @@ import { inspect } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { described } from "../../../../src/client/calls/failed-calls.ts";
 import { type Cache, CacheError, connect, type EmbeddedNode } from "../../../../src/index.ts";
+import { byKey } from "../../../support/by-key.ts";
 import { closedAddress } from "../../../support/closed-address.ts";
 import { start, stopNodes } from "../../../support/redis-nodes.ts";
 import { ringhold } from "../../../support/run-command.ts";
@@ -51,7 +52,15 @@ describe("A failed call's error has its operation, its key and its caller", () =
     ["get", `v:${KEY}`, (view) => view.get(KEY, { signal })],
     ["getEntry", `v:${KEY}`, (view) => view.getEntry(KEY)],
     ["has", `v:${KEY}`, (view) => view.has(KEY)],
-    ["getOrSetMany", undefined, (view) => view.getOrSetMany([KEY], () => [1])],
+    [
+      "getOrSetMany",
+      undefined,
+      (view) =>
+        view.getOrSetMany(
+          [KEY],
+          byKey(() => [1]),
+        ),
+    ],
     ["getOrSet", `v:${KEY}`, (view) => view.getOrSet(KEY, () => 1)],
     ["set", `v:${KEY}`, (view) => view.set(KEY, 1)],
     ["set", `v:${KEY}`, (view) => view.set(KEY, 1, { signal })],

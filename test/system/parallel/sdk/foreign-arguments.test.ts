@@ -9,6 +9,7 @@ import {
   loaded,
   startNode,
 } from "../../../../src/index.ts";
+import { byKey } from "../../../support/by-key.ts";
 
 let node: EmbeddedNode;
 let cache: Cache;
@@ -44,7 +45,12 @@ const OBJECTS = {
 const CALLS: Record<string, (given: never) => unknown> = {
   set: (given) => cache.set("new", 1, given),
   getOrSet: (given) => cache.getOrSet("new", () => 1, given),
-  getOrSetMany: (given) => cache.getOrSetMany(["new"], () => [1], given),
+  getOrSetMany: (given) =>
+    cache.getOrSetMany(
+      ["new"],
+      byKey(() => [1]),
+      given,
+    ),
   increment: (given) => cache.increment("new", 1, given),
   "setMany's options": (given) => cache.setMany({ new: 1 }, given),
   "setMany's entries": (given) => cache.setMany(given),

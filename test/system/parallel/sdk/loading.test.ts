@@ -8,6 +8,7 @@ import { ClientDriver } from "../../../../src/client/driver/client-driver.ts";
 import { connect, type EmbeddedNode, loaded, startNode } from "../../../../src/index.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { waitFor } from "../../../../src/local/wait.ts";
+import { byKey } from "../../../support/by-key.ts";
 import { closedAddress } from "../../../support/closed-address.ts";
 import { RawRedis } from "../../../support/raw-redis.ts";
 import { startThree, stopNodes } from "../../../support/redis-nodes.ts";
@@ -163,7 +164,7 @@ describe("getOrSetMany", () => {
     const near = await connect(nodes[0]!.url, { ...TIMEOUT, near: { staleFor: "1m" } });
     onTestFinished(() => near.close());
     await near.view("near:").setMany({ a: "old", b: "old" });
-    const read = () => near.view("near:").getOrSetMany(["a", "b"], upper);
+    const read = () => near.view("near:").getOrSetMany(["a", "b"], byKey(upper));
     await expect.poll(() => read().then(() => near.stats().near.hits)).toBeGreaterThan(1);
 
     void near.delete("near:a");
@@ -182,7 +183,7 @@ describe("getOrSetMany", () => {
     await one.set("quorum:a", "cached");
     const load = vi.fn(upper);
 
-    const values = await quorum.view("quorum:").getOrSetMany(["a", "b", "c"], load);
+    const values = await quorum.view("quorum:").getOrSetMany(["a", "b", "c"], byKey(load));
     await Promise.all(pending);
 
     expect([values, load.mock.calls.length]).toEqual([["cached", "B", "C"], 1]);
@@ -193,9 +194,13 @@ describe("getOrSetMany", () => {
     const quorum = await connect(nodes[0]!.url, { ...TIMEOUT, read: "quorum" });
     onTestFinished(() => quorum.close());
 
-    await quorum.getOrSetMany(["quorum:none"], () => [undefined], { emptyFor: "1m" });
+    await quorum.getOrSetMany(
+      ["quorum:none"],
+      byKey(() => [undefined]),
+      { emptyFor: "1m" },
+    );
 
-    expect(await quorum.getOrSetMany(["quorum:none"], upper)).toEqual([undefined]);
+    expect(await quorum.getOrSetMany(["quorum:none"], byKey(upper))).toEqual([undefined]);
     expect(await quorum.getOrSet("quorum:none", () => "loaded")).toBeUndefined();
   });
 
@@ -203,9 +208,13 @@ describe("getOrSetMany", () => {
     const onError = vi.fn();
     const view = one.view("large:");
 
-    const rows = await view.getOrSetMany(["a", "b"], () => ["x".repeat(2 ** 24), "small"], { onError });
+    const rows = await view.getOrSetMany(
+      ["a", "b"],
+      byKey(() => ["x".repeat(2 ** 24), "small"]),
+      { onError },
+    );
 
-    expect(rows.map(({ length }) => length)).toEqual([2 ** 24, 5]);
+    expect(rows.map((row) => row?.length)).toEqual([2 ** 24, 5]);
     expect(onError.mock.calls).toMatchObject([[{ code: "ERR_TOO_LARGE" }, { key: "a" }]]);
     expect(await view.getMany(["a", "b"])).toEqual([undefined, "small"]);
   });
@@ -276,7 +285,12 @@ test("a lazy client resolves without a node: reads and writes fail, and getOrSet
   await expect(cache.has("k")).rejects.toMatchObject({ code: "ERR_UNREACHABLE" });
   await expect(cache.getMany(["k"])).rejects.toMatchObject({ code: "ERR_UNREACHABLE" });
   expect(await cache.getOrSet("k", async () => 5)).toBe(5);
-  expect(await cache.getOrSetMany(["k", "l"], () => [5, 6])).toEqual([5, 6]);
+  expect(
+    await cache.getOrSetMany(
+      ["k", "l"],
+      byKey(() => [5, 6]),
+    ),
+  ).toEqual([5, 6]);
   await expect(cache.set("k", 1)).rejects.toMatchObject({ code: "ERR_UNREACHABLE", applied: "no" });
   await cache.close();
 });

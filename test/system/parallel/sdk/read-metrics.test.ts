@@ -4,6 +4,7 @@ import { tracingChannel } from "node:diagnostics_channel";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { CallEvent } from "../../../../src/client/calls/diagnostics.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../../../src/index.ts";
+import { byKey } from "../../../support/by-key.ts";
 import { start, stopNodes } from "../../../support/redis-nodes.ts";
 
 const PATIENT = { timeout: 60_000 };
@@ -40,7 +41,7 @@ test.each<[string, (keys: string[]) => Promise<unknown>]>([
     },
   ],
   ["getOrSet, all at once", (keys) => Promise.all(keys.map((key) => cache.getOrSet(key, load)))],
-  ["getOrSetMany", (keys) => cache.getOrSetMany(keys, loadMany)],
+  ["getOrSetMany", (keys) => cache.getOrSetMany(keys, byKey(loadMany))],
 ])("A node counts 30 hits and 20 misses for %s", async (name, read) => {
   const keys = Array.from({ length: 50 }, (_, index) => `${name}:${index}`);
   await cache.setMany(keys.slice(0, 30).map((key) => [key, 1]));
@@ -83,7 +84,7 @@ test("A trace says whether a lookup was a hit", async () => {
   for (const key of ["traced", "absent"]) {
     await cache.get(key);
     await cache.getOrSet(key, () => undefined);
-    await cache.getOrSetMany(["traced", key], loadMany);
+    await cache.getOrSetMany(["traced", key], byKey(loadMany));
   }
 
   expect(heard).toEqual([

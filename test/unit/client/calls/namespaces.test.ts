@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
+import { isWithin, nameWithin, storedName, storedStartOf } from "../../../../src/base/keys/nested-names.ts";
 import { ClientStats } from "../../../../src/client/calls/client-stats.ts";
 import { namespacePrefix, ownTags, storedTag } from "../../../../src/client/calls/namespaces.ts";
 import { budget } from "../../../support/budget.ts";
@@ -50,6 +51,30 @@ test("no namespace's prefix begins with another's, for all short paths of troubl
   const sorted = paths.map(prefixOf).sort();
 
   expect(sorted.filter((prefix, index) => sorted[index + 1]?.startsWith(prefix))).toEqual([]);
+});
+
+test("isWithin finds a key in exactly the caches that it was made from, and storedName reverses its name there", () => {
+  const text = fc.string({
+    unit: fc.constantFrom("a", "%", "/", ":", "{", "%25", "ns"),
+    minLength: 1,
+    maxLength: 3,
+  });
+  const step = fc.tuple(fc.constantFrom("", "a", "a:", "a/", "%"), text);
+  const path = fc.array(step, { minLength: 1, maxLength: 3 });
+
+  fc.assert(
+    fc.property(path, path, text, (own, other, key) => {
+      const stored = prefixOf(own) + key;
+      for (const [depth, [view]] of own.entries()) {
+        const prefix = prefixOf(own.slice(0, depth)) + view;
+        expect(storedName(nameWithin(stored, prefix)!)).toBe(stored);
+        expect(stored.startsWith(storedStartOf(prefix))).toBe(true);
+      }
+      const isAncestor = JSON.stringify(own.slice(0, other.length)) === JSON.stringify(other);
+      expect(isWithin(stored, prefixOf(other))).toBe(isAncestor);
+    }),
+    { numRuns: budget(2_000) },
+  );
 });
 
 test("storedTag fits any tag into the limit, and accepts what ownTags returns", () => {

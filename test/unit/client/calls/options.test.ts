@@ -42,7 +42,15 @@ describe("resolveClientOptions", () => {
       isLazy: false,
       decode: decodeValue,
       useRecords: false,
-      keep: { ttlMs: 0, staleMs: 0, tags: [], isPinned: false, isEvictedLast: false, namespace: "" },
+      keep: {
+        ttlMs: 0,
+        staleMs: 0,
+        tags: [],
+        isPinned: false,
+        isEvictedLast: false,
+        namespace: "",
+        outerTags: [],
+      },
     });
     expect(resolveClientOptions("a", { timeout: 9_000 }).connectTimeoutMs).toBe(9_000);
   });

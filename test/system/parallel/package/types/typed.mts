@@ -21,26 +21,28 @@ same<User>()(first);
 same<string>()(name);
 
 // getOrSetMany returns the rows' type. A Map may lack a row.
-same<User[]>()(
-  await cache.getOrSetMany(["1"], (ids, { signal }) =>
-    Promise.all(ids.map((id) => loadUser(id, { signal }))),
+same<(User | undefined)[]>()(
+  await cache.getOrSetMany(
+    ["1"],
+    async ([id = ""], { signal }) => new Map([[id, await loadUser(id, { signal })]]),
   ),
 );
-same<User[]>()(
-  await cache.getOrSetMany(new Set(["1"]), () => rows.map((row) => loaded(row, { ttl: 1 })), "5m"),
+same<(User | undefined)[]>()(
+  await cache.getOrSetMany(new Set(["1"]), () => new Map([["1", loaded(user, { ttl: 1 })]]), "5m"),
 );
-same<(User | undefined)[]>()(await cache.getOrSetMany(["1"], (ids) => Promise.all(ids.map(findUser))));
+same<(User | undefined)[]>()(await cache.getOrSetMany(["1"], () => new Map<string, User | Error>()));
 same<(User | undefined)[]>()(
   await cache.getOrSetMany(["1"], async (_ids) => new Map(rows.map((row) => [row.id, row]))),
 );
-same<User[]>()(await cache.getOrSetMany<User>(["1"], () => rows));
+// @ts-expect-error rows are matched by key, never by position
+await cache.getOrSetMany(["1"], () => rows);
 same<(User | undefined)[]>()(
   await cache.view<User>("u:").getOrSetMany(["1"], (ids) => new Map(ids.map((id) => [id, user]))),
 );
 // @ts-expect-error a key is a string
 await cache.getOrSetMany(["1"], () => new Map([[1, user]]));
 // @ts-expect-error the view holds users
-await cache.view<User>("u:").getOrSetMany(["1"], (ids) => ids);
+await cache.view<User>("u:").getOrSetMany(["1"], (ids) => new Map(ids.map((id) => [id, id])));
 
 // A namespace is typed like a view.
 same<Cache<User>>()(cache.namespace<User>("acme", { ttl: "1m" }));

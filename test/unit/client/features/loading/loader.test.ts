@@ -72,6 +72,7 @@ describe("Loader", () => {
         isEvictedLast: false,
         tags: [],
         namespace: "",
+        outerTags: [],
         emptyMs: 0,
         isStorable: true,
         ...over,
