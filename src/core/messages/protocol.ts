@@ -19,7 +19,10 @@ type Additions = {
 };
 
 /** What {@link PROTOCOL_3} has added: whole kinds, or the messages of a kind that a function picks. */
-const ADDED: Additions = {};
+const ADDED: Additions = {
+  digestQuery: true,
+  digestReply: true,
+};
 
 /**
  * Whether a link of that protocol may carry the message. A link drops any other, because the peer may have

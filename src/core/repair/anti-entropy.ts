@@ -15,6 +15,9 @@ import type { CopyParts } from "./copy-job.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { SlotCopyJob } from "./slot-copy-job.ts";
 
+/** How long after a ring change a job waits for the new replicas, so that it need not compare twice. */
+const SETTLING_MS = 500;
+
 export class AntiEntropy {
   readonly #parts: CopyParts;
   readonly #holders: CopySourceCandidates;
@@ -44,7 +47,9 @@ export class AntiEntropy {
       for (const member of this.#notCompared.keys())
         if (!view.isMember(member)) this.#notCompared.delete(member);
     }
-    const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0;
+    const ringAgeMs = now.monoMs - slots.adoptedMs;
+    const isSettling = !view.isSettled && ringAgeMs >= 0 && ringAgeMs < SETTLING_MS;
+    const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0 && !isSettling;
     const wanted = isDue ? slots.repairable() : [];
     // If the running job is waiting for unreachable members, restart it to include newly flagged slots.
     const isNew = this.copy === undefined || wanted.some((slot) => !slots.isCompared(slot));

@@ -72,7 +72,7 @@ interface WarmUpJob extends ReplicaJob {
   readonly isOfLoaded?: boolean;
   /** Called before the slot is first pulled. */
   begin?(slot: Slot): void;
-  /** Whether the job follows a ring change, so that a repeated request moves its slot ahead. */
+  /** Whether the job follows a ring change: its slots are pre-copied, and have no replica to spare. */
   readonly isPlanned?: boolean;
   /** Whether a copy from this member counts towards the `needed` number of copies. Default: always. */
   isRequired?(slot: Slot, member: MemberId): boolean;

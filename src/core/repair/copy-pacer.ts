@@ -6,6 +6,9 @@
 //   a call waits about as long behind a copy on any link or machine, and distance does not slow the copy.
 // - While either node has clients, the job takes only a *share* of the time: it pauses after each reply, for
 //   a multiple of the delay beyond the target. If they wait (`node/admission-control.ts`), all delay counts.
+// - That share is each job's own, so several jobs on shared cores can still take them all. A pre-copy protects
+//   no data, and also *backs off*: a further pause for each slot doubles while calls wait, and else decays.
+//   A late reply shows that calls wait too, because a node does not see its own wait for a core.
 //
 // With clients, the target depends on the expected size of the copy. A small copy or a comparison ends soon
 // even at a gentle pace, and its code is cold. Only a large copy is worth making calls wait.
@@ -13,6 +16,7 @@
 import { invariant } from "../../base/invariants.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
 import type { ClientLoad } from "../messages/replicas.ts";
+import { YIELD_MS } from "../node/admission-control.ts";
 
 /** A window has room for this many full pulls: one is answered, one travels and one is stored. */
 const PULLS_PER_WINDOW = 3;
@@ -33,6 +37,10 @@ const BYTES_PER_TARGET_MS = 2 * 1024 * 1024;
 const PAUSE_PER_DELAY = 2;
 /** A longer pause would answer a stall rather than load. */
 const PAUSE_MS_MAX = 100;
+/** The longest further pause for a slot. It bounds what backing off adds to a copy of all slots: 8 s. */
+const SLOT_PAUSE_MS_MAX = 0.5;
+/** With this decay, the pause is steady if one reply in five is late. */
+const SLOT_PAUSE_DECAY = 0.85;
 
 export interface PacedReply {
   /** The size of its records, and the number of slots that it completes. */
@@ -42,6 +50,8 @@ export interface PacedReply {
   readonly delayMs: number;
   /** The loads of the nodes whose clients the job must leave time to. */
   readonly loads: readonly ClientLoad[];
+  /** Whether a stopping member waits for the job, which then only backs off. */
+  readonly isHurried?: boolean;
 }
 
 export type Pace = Pick<CopyPacer, "nextMs" | "pullsPerSource" | "slotsWanted">;
@@ -55,6 +65,8 @@ export const UNPACED: Pace = {
 
 export class CopyPacer {
   readonly #jobSlots: number;
+  readonly #isDeferrable: boolean;
+  #slotPauseMs = 0;
   #windowBytes = WINDOW_BYTES_MIN;
   #inFlightBytes = 0;
   #copiedBytes = 0;
@@ -63,7 +75,8 @@ export class CopyPacer {
   #slotBytes = WINDOW_BYTES_MIN / PULLS_PER_WINDOW / FIRST_SLOTS;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(jobSlots: number) {
+  constructor(jobSlots: number, { isDeferrable = false } = {}) {
+    this.#isDeferrable = isDeferrable;
     this.#jobSlots = jobSlots;
   }
 
@@ -96,7 +109,7 @@ export class CopyPacer {
     invariant(this.#inFlightBytes >= 0, "a pull leaves the window once");
   }
 
-  answered({ bytes, slots, delayMs, loads }: PacedReply, nowMs: number): void {
+  answered({ bytes, slots, delayMs, loads, isHurried = false }: PacedReply, nowMs: number): void {
     // One empty slot says little about the next, so the estimate falls gradually unless many were small.
     const seen = SLOT_BYTES + bytes / Math.max(1, slots);
     this.#slotBytes = Math.max(seen, this.#slotBytes / (1 + slots));
@@ -112,9 +125,13 @@ export class CopyPacer {
     const bytesMax = (WINDOW_BYTES_MAX * targetMs) / TARGET_DELAY_MS_MAX;
     this.#windowBytes = Math.max(WINDOW_BYTES_MIN, Math.min(bytesMax, this.#windowBytes * change));
     const excessMs = isIdle ? 0 : Math.max(0, delayMs - (loads.includes("busy") ? 0 : targetMs));
+    if (this.#isDeferrable && (excessMs >= YIELD_MS || loads.includes("busy")))
+      this.#slotPauseMs = Math.min(SLOT_PAUSE_MS_MAX, Math.max(SLOT_PAUSE_MS_MAX / 4, 2 * this.#slotPauseMs));
+    else this.#slotPauseMs *= SLOT_PAUSE_DECAY;
     // Timers round up to whole milliseconds.
-    const pauseMs = Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * excessMs));
-    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + pauseMs);
+    const pauseMs = isHurried ? 0 : Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * excessMs));
+    const backedOffMs = Math.max(this.#pausedUntilMs, nowMs) + Math.floor(slots * this.#slotPauseMs);
+    this.#pausedUntilMs = Math.max(backedOffMs, nowMs + pauseMs);
   }
 
   timedOut(): void {

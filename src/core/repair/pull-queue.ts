@@ -2,6 +2,8 @@
 
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
+import { REPLICA_TIMEOUT_MS } from "../shared/failover-timing.ts";
+import { DigestCheck } from "./digest-check.ts";
 import type { SlotCopy } from "./slot-copy.ts";
 
 /** Pulls of slots that clients wait for are not paced, up to this many pulls in flight. */
@@ -24,6 +26,11 @@ export class PullQueue {
   /** An {@link ANSWER} for each slot. */
   readonly answers = new Uint8Array(SLOT_COUNT);
   readonly inFlight: Asked[] = [];
+  readonly check = new DigestCheck();
+  /** Whether the source is asked last, because it has left a request unanswered and sent no reply since. */
+  isSilent = false;
+  /** How long a request may take before that. It doubles each time, so that a slow source can answer. */
+  patienceMs = REPLICA_TIMEOUT_MS;
   /** `isUsable`: the member is reachable. `isMember`: the member may return, so it is worth waiting for. */
   isUsable = false;
   isMember = false;
@@ -52,6 +59,14 @@ export class PullQueue {
     return this.#demanded.size > 0 && this.inFlight.length < PULLS_MAX;
   }
 
+  /** When the source will count as silent. */
+  get silentMs(): number {
+    if (this.isSilent) return Number.POSITIVE_INFINITY;
+    return (
+      Math.min(this.check.sinceMs, this.inFlight[0]?.sentMs ?? Number.POSITIVE_INFINITY) + this.patienceMs
+    );
+  }
+
   /** The first of the slots that were queued ahead of the others. */
   get firstAhead(): SlotCopy | undefined {
     return this.#ahead.values().next().value;
@@ -71,6 +86,10 @@ export class PullQueue {
   /** Moves a queued slot into a pull of its own class, because other slots' data could crowd it out. */
   promote(copy: SlotCopy): void {
     if (this.#ahead.delete(copy) || this.#others.delete(copy)) this.#demanded.add(copy);
+  }
+
+  moveAhead(copies: readonly SlotCopy[]): void {
+    for (const copy of copies) if (this.#others.delete(copy)) this.#ahead.add(copy);
   }
 
   /** Removes the slots of the next pull: those that clients wait for, or else up to `count` others. */

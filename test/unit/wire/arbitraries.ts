@@ -259,6 +259,10 @@ const question = slots(40).chain((asked) =>
   }),
 );
 
+const slotSet = fc
+  .uint8Array({ maxLength: 8 })
+  .map((bits) => Uint8Array.from({ length: 2_048 }, (_, at) => bits[at] ?? 0));
+
 const packedList = (itemBytes: number) =>
   fc.nat(5).chain((items) => fc.uint8Array({ minLength: items * itemBytes, maxLength: items * itemBytes }));
 
@@ -716,6 +720,19 @@ export const MESSAGE_ARBITRARIES = {
       { maxLength: 8 },
     ),
   }),
+  digestQuery: fc.record({
+    kind: kind("digestQuery"),
+    id,
+    ringId,
+    slots: slotSet,
+    checksums: fc.array(count, { maxLength: 8 }),
+  }),
+  digestReply: fc.record({
+    kind: kind("digestReply"),
+    id,
+    status: fc.constantFrom(...(["ok", "ring"] as const)),
+    same: slotSet,
+  }),
   leasePing: fc.record({ kind: kind("leasePing"), sentMs: millis, ringId }),
   leasePong: fc.record({
     kind: kind("leasePong"),
@@ -815,6 +832,8 @@ export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(
   all.pinnedRoom,
   all.versionQuery,
   all.versionReply,
+  all.digestQuery,
+  all.digestReply,
   all.leasePing,
   all.leasePong,
   all.revokeLeases,

@@ -384,7 +384,7 @@ test("the numbers of kinds and error codes do not change", () => {
       "claim 50, claimed 51, queue 92, queued 93, invalidateUpTo 57, follow 80, followed 81, release 53, invalidateAll 54, pendingCutoff 123, invalidateRules 59, invalidateTags 58, invalidated 56, " +
       "promise 60, promised 61, decide 62, askReport 100, report 101, confirm 95, settle 63, " +
       "use 76, purged 70, purgeAck 71, absenceQuery 72, absenceReply 73, used 74, idle 79, pinnedRoom 75, " +
-      "stopping 82, forget 83, forgetSlots 84, versionQuery 126, versionReply 127, " +
+      "stopping 82, forget 83, forgetSlots 84, versionQuery 126, versionReply 127, digestQuery 64, digestReply 65, " +
       "leasePing 47, leasePong 49, revokeLeases 68, leasesRevoked 69, safetyQuery 77, safetyReply 78",
   );
   expect(ERROR_CODES.map((code) => `${code} ${errorCode.pack(code)}`).join(", ")).toBe(

@@ -60,6 +60,7 @@ const shaped =
     return Object.entries(shape).every(([name, check]) => check((value as Record<string, unknown>)[name]));
   };
 
+const slotSet = (value: unknown) => value instanceof Uint8Array && value.length === 2048;
 const packedList = (itemBytes: number) => (value: unknown) =>
   value instanceof Uint8Array && value.length % itemBytes === 0 && value.length <= 2048 * itemBytes;
 const format = among(0, 1, 2, 3);
@@ -502,6 +503,8 @@ const SHAPES: Readonly<Record<string, Shape>> = {
       512,
     ),
   },
+  digestQuery: { id: uint32, ringId, slots: slotSet, checksums: listOf(count, 2048) },
+  digestReply: { id: uint32, status: among("ok", "ring"), same: slotSet },
   leasePing: { sentMs: millis, ringId },
   leasePong: {
     sentMs: millis,

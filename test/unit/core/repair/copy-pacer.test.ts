@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ClientLoad } from "../../../../src/core/messages/replicas.ts";
-import { CopyPacer } from "../../../../src/core/repair/copy-pacer.ts";
+import { CopyPacer, type PacedReply } from "../../../../src/core/repair/copy-pacer.ts";
 
 /** A pacer after 30 replies of slots of this size. */
 function pacerAfter({ slotBytes = 0, delayMs = 0, load = "idle" }, pacer = new CopyPacer(12_288)): CopyPacer {
@@ -86,3 +86,34 @@ test.each([
     expect(pacer.nextMs).toBe(pauseMs);
   },
 );
+
+/** The pauses of a pre-copy after replies of 100 small slots, each of which comes when the last pause ends. */
+function pausesOf(replies: readonly Partial<PacedReply>[]): number[] {
+  const pacer = new CopyPacer(12_288, { isDeferrable: true });
+  return replies.map((reply) => {
+    const nowMs = Math.max(0, pacer.nextMs);
+    pacer.answered({ bytes: 0, slots: 100, delayMs: 0, loads: ["serving"], ...reply }, nowMs);
+    return pacer.nextMs - nowMs;
+  });
+}
+
+test.each<[string, Partial<PacedReply>]>([
+  ["a node is busy", { loads: ["idle", "busy"] }],
+  ["a node is busy and a member is stopping", { loads: ["busy"], isHurried: true }],
+  ["replies are late and a member is stopping", { delayMs: 500, isHurried: true }],
+])("answered doubles the pause of a pre-copy up to its bound while %s, and then lowers it", (_, waiting) => {
+  expect(pausesOf([{}, waiting, waiting, waiting, waiting, {}, {}])).toEqual([0, 12, 25, 50, 50, 42, 36]);
+});
+
+test("answered does not pause a pre-copy for late replies without clients", () => {
+  expect(pausesOf([{ delayMs: 500, loads: ["idle", "idle"] }])).toEqual([0]);
+});
+
+test("answered adds up the pauses of a pre-copy whose sources reply at once", () => {
+  const pacer = new CopyPacer(12_288, { isDeferrable: true });
+
+  for (let count = 0; count < 3; count++)
+    pacer.answered({ bytes: 0, slots: 100, delayMs: 0, loads: ["busy"] }, 0);
+
+  expect(pacer.nextMs).toBe(12 + 25 + 50);
+});

@@ -4,8 +4,10 @@ import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
-import type { Pull, PullLoaded } from "../../../../src/core/messages/replicas.ts";
+import { PROTOCOL_MIN } from "../../../../src/core/messages/protocol.ts";
+import type { DigestQuery, Pull, PullLoaded } from "../../../../src/core/messages/replicas.ts";
 import { CopyScheduler } from "../../../../src/core/repair/copy-scheduler.ts";
+import { answerDigestQuery } from "../../../../src/core/repair/digest-check.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
 import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
@@ -22,7 +24,7 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-type Question = Pull | PullLoaded;
+type Question = DigestQuery | Pull | PullLoaded;
 
 function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, keepsSnapshots = false) {
   const nodes = new Map(
@@ -41,16 +43,17 @@ function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, keepsSnapshots = fa
   });
   const held: [string, Question][] = [];
   let nowMs = 0;
-  const answer = (to: string, pull: Question) =>
-    copyScheduler.pulled(
-      to as MemberId,
-      answerPull(pull, { ...nodes.get(to)!, offersLoaded: () => true }, "idle"),
-      at(nowMs),
-    );
+  const answer = (to: string, question: Question) => {
+    const [from, source] = [to as MemberId, { ...nodes.get(to)!, offersLoaded: () => true }];
+    if (question.kind === "digestQuery")
+      copyScheduler.checked(from, answerDigestQuery(question, source), at(nowMs));
+    else copyScheduler.pulled(from, answerPull(question, source, "idle"), at(nowMs));
+  };
   const deliver = (isHeld: (to: string) => boolean) => {
     for (let batch = sent(a.outbox.take()); batch.length > 0; batch = sent(a.outbox.take())) {
       for (const [to, message] of batch) {
-        if (message.kind !== "pull" && message.kind !== "pullLoaded") continue;
+        if (message.kind !== "pull" && message.kind !== "pullLoaded" && message.kind !== "digestQuery")
+          continue;
         if (isHeld(to)) held.push([to, message]);
         else answer(to, message);
       }
@@ -432,6 +435,36 @@ describe("CopyScheduler", () => {
     run(20);
 
     expect(slots.warmingCount).toBe(0);
+  });
+
+  test.each([
+    [4, "no replica is lost", undefined],
+    [1_024, "a replica is lost before the copy", 0],
+    [1_024, "a replica is lost during the copy", 1],
+  ])("advance pulls %i slots at once after a ring change if %s", (count, _, lostAt) => {
+    const { copyScheduler, slots, ring, view, usable, change, outbox, now } = makeScheduler();
+    change.protocol = PROTOCOL_MIN;
+    gain({ slots, ring, view });
+    if (lostAt === 0) usable.delete("b");
+    copyScheduler.restart(ringOf(["b", "c", "d"]), now());
+
+    if (lostAt === 1) usable.delete("b");
+    copyScheduler.advance(at(1));
+
+    const pulled = sent(outbox.take()).map(([, pull]) => (pull as Pull).slots.length);
+    expect(Math.max(...pulled)).toBe(count);
+  });
+
+  test("advance compares flagged slots only after half a second while a new ring has not settled", () => {
+    const { slots, change, run } = makeScheduler();
+    [change.isSettled, slots.adoptedMs] = [false, 0];
+    slots.flagForRepair(SLOT);
+
+    run(4);
+    expect(slots.needsRepair(SLOT)).toBe(true);
+    run(1);
+
+    expect(slots.needsRepair(SLOT)).toBe(false);
   });
 
   test("pre-copies a planned ring, and then reports it as preparedRingId", () => {

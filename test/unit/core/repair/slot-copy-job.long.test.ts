@@ -3,11 +3,13 @@
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
-import { allSlots, type MemberId, type Slot } from "../../../../src/base/ids.ts";
+import { allSlots, type MemberId, type RingId, type Slot } from "../../../../src/base/ids.ts";
 import { PULLED_RECORDS_MAX } from "../../../../src/core/messages/limits.ts";
+import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../../src/core/messages/protocol.ts";
 import type { Pull } from "../../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
 import type { CopyJob } from "../../../../src/core/repair/copy-job.ts";
+import { answerDigestQuery } from "../../../../src/core/repair/digest-check.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
 import { SlotCopyJob } from "../../../../src/core/repair/slot-copy-job.ts";
 import { unpackEntries } from "../../../../src/core/store/packed-records.ts";
@@ -56,6 +58,8 @@ function makeCopy(over: Partial<CopyJob> = {}) {
           const cause = nodes.get(to)!.replica.explainAbsence(message);
           copy.absenceReplied(to as MemberId, { kind: "absenceReply", id: message.id, cause }, at(ms));
         }
+        if (message.kind === "digestQuery" && !deaf.includes(to))
+          copy.checked(to as MemberId, answerDigestQuery(message, nodes.get(to)!), at(ms));
         if (message.kind !== "pull") continue;
         pulls.push([to, message]);
         if (deaf.includes(to)) continue;
@@ -586,6 +590,124 @@ describe("SlotCopyJob", () => {
 
     expect(store.clearedVersion(SLOT)).toBe(version(4));
     expect(store.peek(SLOT, "k")).toBeUndefined();
+  });
+});
+
+describe("SlotCopyJob after a ring change", () => {
+  const PLANNED = { isPlanned: true, slots: allSlots(), waitsForFilling: () => false };
+  const pulledFrom = (pulls: readonly [string, Pull][], member: string) => [
+    ...new Set(pulls.flatMap(([to, { slots }]) => (to === member ? slots : []))),
+  ];
+  const run = ({ advance }: ReturnType<typeof makeCopy>, untilMs = 100) => {
+    for (let ms = 0; ms < untilMs; ms++) advance(ms);
+  };
+
+  test("advance pulls no slot when all sources hold what was pre-copied", () => {
+    const made = makeCopy(PLANNED);
+    for (const id of MEMBERS) fill(made.node(id));
+
+    run(made);
+
+    expect([made.pulls, made.done.length, made.copy.hasCopied(SLOT, "c" as MemberId)]).toEqual([
+      [],
+      16_384,
+      true,
+    ]);
+  });
+
+  test.each<[string, (source: ReturnType<typeof makeFixture>) => unknown]>([
+    ["an entry", ({ store }) => store.merge(SLOT, entry({ version: version(2) }), at(2).wallMs)],
+    ["a higher floor", ({ store }) => store.raiseFloor(SLOT, version(2))],
+    ["a clear", ({ store }) => store.clear(SLOT, version(1))],
+  ])("advance pulls only the group of a slot in which the second source has %s", (_, alter) => {
+    const made = makeCopy(PLANNED);
+    for (const id of MEMBERS) made.node(id).store.raiseFloor(SLOT, version(1));
+    alter(made.node("c"));
+
+    run(made);
+
+    const stateOf = ({ store }: typeof made | ReturnType<typeof makeFixture>) => [
+      store.digest(SLOT),
+      store.floor(SLOT),
+      store.clearedVersion(SLOT),
+    ];
+    expect(pulledFrom(made.pulls, "c").map((slot) => slot >> 3)).toEqual(Array(8).fill(SLOT >> 3));
+    expect([made.copy.isDone, stateOf(made)]).toEqual([true, stateOf(made.node("c"))]);
+  });
+
+  test("advance does not count a source that holds the same but is not in sync", () => {
+    const made = makeCopy({ ...PLANNED, slots: [SLOT] });
+    forget(made.node("c"));
+
+    run(made);
+
+    expect(made.done).toEqual([[SLOT, 1]]);
+  });
+
+  test("advance inherits the floor of a slot that it does not pull", () => {
+    const made = makeCopy({ ...PLANNED, slots: [SLOT] });
+    forget(made.node("a"));
+    for (const id of MEMBERS) made.node(id).store.raiseFloor(SLOT, version(1));
+
+    run(made);
+
+    expect([made.pulls, made.purges.inheritedFloor(SLOT)]).toEqual([[], version(1)]);
+  });
+
+  test("advance repeats the check, and finishes no slot, while the sources have another ring", () => {
+    const made = makeCopy({ ...PLANNED, ringId: "0123456789abcdef" as RingId });
+    const checked = vi.spyOn(made.copy, "checked");
+
+    run(made);
+
+    expect([made.done, made.pulls, checked.mock.calls.length]).toEqual([[], [], 8]);
+  });
+
+  test("advance pulls every slot from sources of the previous release", () => {
+    const made = makeCopy({ ...PLANNED, slots: allSlots().slice(0, 100) });
+    const checked = vi.spyOn(made.copy, "checked");
+    made.change.protocol = PROTOCOL_MIN;
+
+    run(made);
+
+    expect([pulledFrom(made.pulls, "c").length, checked.mock.calls]).toEqual([100, []]);
+  });
+
+  test.each([
+    ["digest check", PROTOCOL_MAX],
+    ["pull", PROTOCOL_MIN],
+  ])("pump asks the next source when a %s is unanswered for 150 ms", (_, protocol) => {
+    const { copy, change, done, advance } = makeCopy({
+      ...PLANNED,
+      slots: [SLOT],
+      needed: () => 1,
+      enough: () => 1,
+    });
+    change.protocol = protocol;
+    advance(0, ["b"]);
+    advance(149, ["b"]);
+    expect([done, copy.deadline()]).toEqual([[], 150]);
+
+    advance(150, ["b"]);
+
+    expect(done).toEqual([[SLOT, 1]]);
+  });
+
+  test("pump finishes a slot whose only source takes 400 ms for each reply", () => {
+    const only = ["b" as MemberId];
+    const made = makeCopy({ ...PLANNED, slots: [SLOT], candidates: () => only, needed: () => 1 });
+    const { copy, change, node, outbox } = made;
+    change.protocol = PROTOCOL_MIN;
+    const due = new Map<number, Pull>();
+
+    for (let ms = 0; ms < 2_000; ms += 50) {
+      const pull = due.get(ms);
+      if (pull !== undefined) copy.pulled(only[0]!, answerPull(pull, node("b"), "idle"), at(ms));
+      copy.advance(at(ms));
+      for (const [, message] of sent(outbox.take())) due.set(ms + 400, message as Pull);
+    }
+
+    expect(copy.isDone).toBe(true);
   });
 });
 
