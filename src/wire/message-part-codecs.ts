@@ -318,10 +318,27 @@ export const change: Field<Change> = {
 export const operation = { opClient: count, opSeq: count, attempt: uint32 };
 export const decidedOperation = struct<DecidedOperation>({ ...operation, number: finite });
 export const repeatedOperation = struct<RepeatedOperation>(operation);
-export const rememberedOperation = struct<RememberedOperation>({ version: count, number: finite });
+export const rememberedOperation = struct<Omit<RememberedOperation, "isDecided">>({
+  version: count,
+  number: finite,
+});
+
+/** The flag is appended only if it is set, which leaves other records their layout of protocol 2. */
+const historyRecord: Field<RememberedOperation> = {
+  pack: ({ version, number, isDecided }) => (isDecided ? [version, number, true] : [version, number]),
+  parse(raw) {
+    const record = rememberedOperation.parse(raw);
+    return (raw as unknown[])[2] === true ? { ...record, isDecided: true } : record;
+  },
+  weigh(record, cost) {
+    rememberedOperation.weigh?.(record, cost);
+    cost.bytes++;
+    cost.items++;
+  },
+};
 
 export const writeHistory = struct<WriteHistory>({
-  writes: list(list(rememberedOperation, STORED_VERSIONS_MAX), 1 + DECIDED_OPERATIONS_MAX),
+  writes: list(list(historyRecord, STORED_VERSIONS_MAX), 1 + DECIDED_OPERATIONS_MAX),
   sinceVersion: count,
   copiedVersion: count,
   previousRingId: ringIdOrNone,

@@ -22,6 +22,7 @@ type Additions = {
 const ADDED: Additions = {
   digestQuery: true,
   digestReply: true,
+  promised: ({ history }) => history?.writes.flat().some(({ isDecided }) => isDecided) === true,
 };
 
 /**

@@ -1,5 +1,6 @@
 // Decides a retried write from the replicas' write histories. Each proposal and each write-back gives a write
 // another version. The write took effect if a majority of one ring held one of these versions while in sync.
+// One replica can vouch for that, if it has accepted a proposal on top of the version (`isDecided`).
 //
 // A write that began before a ring change may have taken effect under either ring. Example: the replicas were
 // A B C and are now A B D, and only A stored the write. It took effect if D copied it from A, and not
@@ -50,6 +51,7 @@ export function outcomeFromHistories(
   // Only the copy on a former replica proves that a version dates from the previous ring.
   const chosen = records.filter(
     (record) =>
+      record.isDecided === true ||
       holderCount(current, record.version) >= majorityOf(replicas) ||
       (holderCount(formers, record.version) > 0 && isOnPreviousMajority(record)),
   );

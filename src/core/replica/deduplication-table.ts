@@ -55,6 +55,8 @@ const NOTHING: KnownOperation = Object.freeze({
 export const PLAIN = 1;
 /** Flag: a coordinator chose the version, higher than any it had stored. Unset if a client chose it. */
 export const ABOVE_HELD = 2;
+/** Flag: a proposal has built on the version, so a majority held it. */
+const DECIDED = 4;
 
 /** The values of the operation ID fields in a message that is not part of a client's write. */
 export const NO_OPERATION = Object.freeze({
@@ -152,12 +154,14 @@ export class DeduplicationTable {
   }
 
   /** The versions under which the operation was stored here, with their results, from last to first. */
-  recordsOf(client: number, seq: number): readonly RememberedOperation[] {
+  recordsOf(client: number, seq: number, { withFlag = true } = {}): readonly RememberedOperation[] {
     const records: RememberedOperation[] = [];
     let record = this.#find(client, seq);
     while (record !== NONE) {
       const version = Math.abs(this.#doubles[record * DOUBLES + VERSION]!);
-      if (version > 0) records.push({ version, number: this.#doubles[record * DOUBLES + NUMBER]! });
+      const number = this.#doubles[record * DOUBLES + NUMBER]!;
+      const isDecided = withFlag && (this.#marks[record]! & DECIDED) !== 0;
+      if (version > 0) records.push({ version, number, ...(isDecided && { isDecided }) });
       record = this.#find(client, seq, this.#previousOf(record));
     }
     return records;
@@ -193,6 +197,15 @@ export class DeduplicationTable {
     this.#marks[record]! |= marks;
     // Keep a recorded result if the new one is 0. An expired counter may be resent as a tombstone, giving 0.
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
+  }
+
+  /** Notes that a majority has held this version of a write, or of a batch and its writes. */
+  markDecided({ opClient, opSeq, version }: Batch): void {
+    let record = this.#find(opClient, opSeq);
+    while (record !== NONE && this.#isStoredAs(record, version) && (this.#marks[record]! & DECIDED) === 0) {
+      this.#marks[record]! |= DECIDED;
+      record = this.#words[record * WORDS + NEXT_IN_BATCH]!;
+    }
   }
 
   /** Notes which writes make up a batch. The batch and the writes must just have been recorded. */

@@ -532,7 +532,8 @@ export function isValidMessage(message: unknown): boolean {
   const names = shaped({ tags: listOf(uint32, 1000), prefixes: listOf(text, 1000) });
   const rules = message.kind === "followed" && "invalidated" in message ? { invalidated: names } : {};
   const read = message.kind === "claim" && "isRead" in message && { isRead: boolean };
-  const writes = listOf(listOf(shaped({ version: count, number: Number.isFinite }), 64), 1025);
+  const record = { version: count, number: Number.isFinite };
+  const writes = listOf(listOf(or(shaped(record), shaped({ ...record, isDecided: boolean })), 64), 1025);
   const history = shaped({ writes, sinceVersion: count, copiedVersion: count, previousRingId: text });
   const versions = message.kind === "promised" && "history" in message && { history };
   return (
