@@ -7,7 +7,7 @@ import { throwWithoutKey } from "./internal/error-keys.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { refuseOptions } from "./internal/known-options.ts";
 import { SessionLifetimes } from "./internal/session-lifetimes.ts";
-import { mergeSession } from "./internal/session-merge.ts";
+import { hasSameMaxAge } from "./internal/session-merge.ts";
 import { MARKER_FIELD, SessionOrigins } from "./internal/session-origins.ts";
 import { SessionWriter } from "./internal/session-writer.ts";
 
@@ -66,22 +66,14 @@ export class RingholdStore extends Store {
   readonly #writer: SessionWriter;
 
   /** @throws {CacheError} ERR_INVALID_OPTION */
-  constructor({
-    cache,
-    prefix = "sess:",
-    ttl,
-    pinned,
-    touchAfter,
-    disableTouch = false,
-    disableTTL = false,
-    near = false,
-    ...others
-  }: RingholdStoreOptions) {
+  constructor(options: RingholdStoreOptions) {
     super();
+    const { cache, prefix = "sess:", pinned, near = false, ...rest } = options;
+    const { ttl, touchAfter, disableTouch, disableTTL, ...others } = rest;
     refuseOptions("RingholdStore", others);
     this.#view = cache.view(prefix);
     this.#sessions = new LibraryStore(cache, prefix, { pinned, near, evictLast: true });
-    this.#lifetimes = new SessionLifetimes({ ttl, touchAfter, disableTouch, disableTTL });
+    this.#lifetimes = new SessionLifetimes(options);
     this.#writer = new SessionWriter(this.#sessions, this.#origins, this.#lifetimes);
   }
 
@@ -91,10 +83,7 @@ export class RingholdStore extends Store {
   get<None extends never>(id: string, done?: None): Promise<SessionData | null> | None;
   get(id: string, done?: Done<SessionData | null>): void;
   get(id: string, done?: Done<SessionData | null>): unknown {
-    return answer(
-      this.#writer.afterSaves(id, () => this.#get(id)),
-      done,
-    );
+    return answer(this.#get(id), done);
   }
 
   /**
@@ -104,10 +93,8 @@ export class RingholdStore extends Store {
   set<None extends never>(id: string, session: SessionData, done?: None): Promise<void> | None;
   set(id: string, session: SessionData, done?: Done): void;
   set(id: string, session: SessionData, done?: Done): unknown {
-    return answer(
-      this.#writer.save(id, session).then(() => {}),
-      done,
-    );
+    const saved = this.#writer.save(id, session).then(() => {});
+    return answer(saved, done);
   }
 
   /**
@@ -129,19 +116,14 @@ export class RingholdStore extends Store {
   touch<None extends never>(id: string, session: SessionData, done?: None): Promise<boolean> | None;
   touch(id: string, session: SessionData, done?: Done): void;
   touch(id: string, session: SessionData, done?: Done): unknown {
-    return answer(
-      this.#writer.afterSaves(id, () => this.#touch(id, session)),
-      done,
-    );
+    return answer(this.#touch(id, session), done);
   }
 
   destroy<None extends never>(id: string, done?: None): Promise<boolean> | None;
   destroy(id: string, done?: Done): void;
   destroy(id: string, done?: Done): unknown {
-    return answer(
-      this.#writer.afterSaves(id, () => this.#sessions.delete(id)),
-      done,
-    );
+    const deleted = this.#writer.afterSaves(id, () => this.#sessions.delete(id));
+    return answer(deleted, done);
   }
 
   /** Deletes all sessions. */
@@ -179,23 +161,20 @@ export class RingholdStore extends Store {
   }
 
   async #get(id: string): Promise<SessionData | null> {
-    const entry = await this.#sessions.getEntry<string>(id);
+    const entry = await this.#writer.afterSaves(id, () => this.#sessions.getEntry<string>(id));
     return entry === undefined ? null : this.#origins.load(id, entry);
   }
 
   async #touch(id: string, session: SessionData): Promise<boolean> {
-    const lifetimes = this.#lifetimes;
-    const origin = this.#origins.of(id, session);
-    if (!lifetimes.isRenewalDue(lifetimes.ttlOf(session, session.cookie), origin?.entry?.expiresAt))
-      return true;
+    const ttlMs = this.#lifetimes.ttlOf(session);
+    const origin = await this.#writer.afterSaves(id, async () => this.#origins.of(id, session));
+    if (!this.#lifetimes.isRenewalDue(ttlMs, origin?.entry?.expiresAt)) return true;
     // Another request may have renewed the session, or changed its lifetime.
     const held = await this.#sessions.getEntry<string>(id, { near: false });
     if (held === undefined) return false;
-    const texts = [origin?.text ?? held.value, JSON.stringify(session), held.value];
-    const [base, own, stored] = texts.map((text) => JSON.parse(text));
-    const ttlMs = lifetimes.ttlOf(session, mergeSession({ base, own, stored }).cookie);
-    if (!lifetimes.isRenewalDue(ttlMs, held.expiresAt)) return true;
-    return this.#sessions.touch(id, ttlMs + lifetimes.marginOf(ttlMs));
+    if (origin && !hasSameMaxAge(JSON.parse(origin.text), JSON.parse(held.value))) return true;
+    if (!this.#lifetimes.isRenewalDue(ttlMs, held.expiresAt)) return true;
+    return this.#sessions.touch(id, ttlMs + this.#lifetimes.marginOf(ttlMs));
   }
 
   async #all(): Promise<(SessionData & { id: string })[]> {

@@ -6,6 +6,7 @@ import type { SessionData } from "express-session";
 import { invalidOption } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/units.ts";
 import type { Ttl } from "../../index.ts";
+import type { RingholdStoreOptions } from "../express-session.ts";
 import { libraryTtl, SECONDS } from "./ttl.ts";
 
 const DAY_SECONDS = 86_400;
@@ -16,23 +17,14 @@ const DEFAULT_MS_MAX = 60_000;
 /** Limits `touchAfter`: with an interval above its lifetime, a session in use would expire. */
 const SHARE_MAX = 0.5;
 
-type SecondsOf = (session: SessionData) => number;
-
-interface LifetimeOptions {
-  readonly ttl: Ttl | SecondsOf | undefined;
-  readonly touchAfter: Ttl | undefined;
-  readonly disableTouch: boolean;
-  readonly disableTTL: boolean;
-}
-
 export class SessionLifetimes {
-  readonly #ttl: number | SecondsOf;
+  readonly #ttl: number | ((session: SessionData) => number);
   readonly #intervalMs: number;
   readonly #share: number;
   readonly #isRenewed: boolean;
 
   /** @throws {CacheError} ERR_INVALID_OPTION */
-  constructor({ ttl, touchAfter, disableTouch, disableTTL }: LifetimeOptions) {
+  constructor({ ttl, touchAfter, disableTouch, disableTTL }: RingholdStoreOptions) {
     this.#ttl = typeof ttl === "function" ? ttl : resolveTtl(ttl);
     if (disableTTL) this.#ttl = () => Number.POSITIVE_INFINITY;
     this.#isRenewed = !(disableTouch || disableTTL);
@@ -43,7 +35,7 @@ export class SessionLifetimes {
   }
 
   /** Returns the time until the cookie expires (0 if it has), or the default TTL if it has no expiry date. */
-  ttlOf(session: SessionData, cookie: SessionData["cookie"] | undefined): number {
+  ttlOf(session: SessionData, cookie = session.cookie): number {
     if (typeof this.#ttl === "function") return this.#ttl(session) * SECONDS;
     const expires = cookie?.expires;
     if (expires === undefined || expires === null) return this.#ttl;

@@ -18,18 +18,16 @@ interface Versions<T> {
 }
 
 export function mergeSession(versions: Versions<SessionData>): SessionData {
-  const { base, own, stored } = versions;
   const merged = merge(versions) as SessionData;
   // Each request moves the expiry date, which must not outweigh another request's new `maxAge`.
-  return hasSameMaxAge(base, own) && !hasSameMaxAge(base, stored)
-    ? { ...merged, cookie: stored.cookie }
-    : merged;
+  const { base, own, stored } = versions;
+  if (hasSameMaxAge(base, own) && !hasSameMaxAge(base, stored)) merged.cookie = stored.cookie;
+  return merged;
 }
 
-function hasSameMaxAge(one: SessionData, other: SessionData): boolean {
-  return (
-    Math.abs((one.cookie?.originalMaxAge ?? 0) - (other.cookie?.originalMaxAge ?? 0)) < COOKIE_RESOLUTION_MS
-  );
+export function hasSameMaxAge(one: SessionData, other: SessionData): boolean {
+  const differenceMs = (one.cookie?.originalMaxAge ?? 0) - (other.cookie?.originalMaxAge ?? 0);
+  return Math.abs(differenceMs) < COOKIE_RESOLUTION_MS;
 }
 
 function merge({ base, own, stored }: Versions<unknown>): unknown {

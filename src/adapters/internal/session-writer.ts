@@ -11,6 +11,8 @@ import type { SessionOrigins } from "./session-origins.ts";
 /** Attempts of a batch, after which it fails. Each retry means that another process has saved. */
 const ATTEMPTS_MAX = 100;
 
+type Held = CacheEntry<string> | undefined;
+
 interface Save {
   readonly session: SessionData;
   /** The session's JSON at the time of the call. */
@@ -25,9 +27,9 @@ interface Batch {
   readonly applied: Promise<readonly Save[]>;
 }
 
-/** The result of applying a batch to an entry. */
 interface Outcome {
   readonly stored: SessionData | undefined;
+  readonly ttlMs: number;
   readonly applied: readonly Save[];
 }
 
@@ -79,73 +81,60 @@ export class SessionWriter {
           ? origin?.entry
           : await this.#sessions.getEntry<string>(id, { read, near: false });
       const outcome = this.#apply(id, saves, held);
-      const { applied } = outcome;
       // One replica can lag, and a refusal logs the user out.
-      if (applied.length < saves.length && attempt === 0) continue;
+      if (outcome.applied.length < saves.length && attempt === 0) continue;
       if (!(await this.#store(id, outcome, held))) continue;
       // A request can save its new session twice. A program's own object may be a template for new sessions.
-      for (const { session, text } of applied)
+      for (const { session, text } of outcome.applied)
         if ("save" in session || this.#origins.of(id, session)) this.#origins.add(session, { id, text });
-      return applied;
+      return outcome.applied;
     }
     throw new CacheError("ERR_CONFLICT", "Cannot save the session: other requests keep changing it", {
       applied: "no",
     });
   }
 
-  #apply(id: string, saves: readonly Save[], held: CacheEntry<string> | undefined): Outcome {
-    let stored = held && parse(held.value);
+  #apply(id: string, saves: readonly Save[], held: Held): Outcome {
+    let stored: SessionData | undefined = held && JSON.parse(held.value);
+    let ttlMs = Number.POSITIVE_INFINITY;
     const applied: Save[] = [];
     const bases = new Map<object, string>();
     for (const save of saves) {
       const { session, text, generation } = save;
       const base = bases.get(session) ?? this.#origins.of(id, session)?.text;
       if (generation !== undefined && generationOf(stored, id) !== generation) continue;
-      if (base === undefined) stored = parse(text);
-      else if (stored === undefined) continue;
-      else stored = mergeSession({ base: parse(base), own: parse(text), stored });
+      if (base === undefined) stored = JSON.parse(text) as SessionData;
+      // An earlier save of this batch may have ended the session with an expired cookie.
+      else if (stored === undefined || ttlMs <= 0) continue;
+      else stored = mergeSession({ base: JSON.parse(base), own: JSON.parse(text), stored });
+      ttlMs = this.#lifetimes.ttlOf(session, stored.cookie);
       bases.set(session, text);
       applied.push(save);
     }
-    return { stored, applied };
+    return { stored, ttlMs, applied };
   }
 
   /** Returns false if the entry has changed since `held` was read. */
-  async #store(
-    id: string,
-    { stored, applied }: Outcome,
-    held: CacheEntry<string> | undefined,
-  ): Promise<boolean> {
-    const last = applied.at(-1);
-    if (stored === undefined || last === undefined) return true;
-    const ttlMs = this.#lifetimes.ttlOf(last.session, stored.cookie);
+  async #store(id: string, { stored, ttlMs, applied }: Outcome, held: Held): Promise<boolean> {
+    if (stored === undefined || applied.length === 0) return true;
     // @fastify/session has no `touch`: it saves an unchanged session with a later cookie.
     const isRenewal =
       held !== undefined &&
       applied.every(({ generation }) => generation !== undefined) &&
-      withoutExpiry(parse(held.value)) === withoutExpiry(stored);
+      withoutExpiry(JSON.parse(held.value)) === withoutExpiry(stored);
     if (isRenewal && !this.#lifetimes.isRenewalDue(ttlMs, held.expiresAt)) return true;
     const marginMs = isRenewal ? this.#lifetimes.marginOf(ttlMs) : 0;
-    const value = JSON.stringify(isRenewal ? withMargin(stored, marginMs) : stored);
-    return this.#sessions.saveSession(
-      { key: id, value, ttl: ttlMs + marginMs },
-      held && { ifVersion: held.version },
-    );
+    const entry = { key: id, value: JSON.stringify(withMargin(stored, marginMs)), ttl: ttlMs + marginMs };
+    return this.#sessions.saveSession(entry, held && { ifVersion: held.version });
   }
-}
-
-function parse(text: string): SessionData {
-  return JSON.parse(text) as SessionData;
 }
 
 /** Extends the stored cookie too, because @fastify/session ends a session by that date. */
 function withMargin(session: SessionData, marginMs: number): SessionData {
-  const { expires, originalMaxAge } = session.cookie;
-  if (!(expires && originalMaxAge)) return session;
-  return {
-    ...session,
-    cookie: { ...session.cookie, expires: new Date(new Date(expires).getTime() + marginMs) },
-  };
+  const { cookie } = session;
+  if (marginMs > 0 && cookie?.expires && cookie.originalMaxAge)
+    cookie.expires = new Date(new Date(cookie.expires).getTime() + marginMs);
+  return session;
 }
 
 function withoutExpiry(session: SessionData): string {
@@ -155,8 +144,5 @@ function withoutExpiry(session: SessionData): string {
 
 /** A session that an earlier @fastify/session or express-session stored has its ID as its generation. */
 function generationOf(session: object | undefined, id: string): string | undefined {
-  const marked = session as
-    | { readonly __fastifySessionMetadata?: { readonly generation?: string } }
-    | undefined;
-  return marked && (marked.__fastifySessionMetadata?.generation ?? id);
+  return session && (Reflect.get(session, "__fastifySessionMetadata")?.generation ?? id);
 }

@@ -238,6 +238,18 @@ test("set keeps another store's change of a session that get has returned", asyn
   expect(await one.get("id")).toStrictEqual({ cookie: {}, user: null, page: 1 });
 });
 
+test("set does not bring back a session that a concurrent save has ended with an expired cookie", async () => {
+  const store = new RingholdStore({ cache });
+  await store.set("ended", { cookie: { expires: new Date(Date.now() + HOUR) } });
+  const sessions = await Promise.all([1, 2, 3].map(() => store.get("ended")));
+  for (const [index, ms] of [HOUR, -HOUR, 2 * HOUR].entries())
+    sessions[index].cookie.expires = new Date(Date.now() + ms);
+
+  await Promise.all(sessions.map((session) => store.set("ended", session)));
+
+  expect(await store.get("ended")).toBeNull();
+});
+
 test("set copies a loaded session to another ID, and to another store", async () => {
   const [source, target] = ["source:", "target:"].map((prefix) => new RingholdStore({ cache, prefix }));
   await source.set("id", { cookie: {}, user: "ada" });
