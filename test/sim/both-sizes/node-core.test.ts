@@ -752,7 +752,7 @@ describe("NodeCore", () => {
     const before = first.view.ring!;
     cluster.start("n5");
     while (first.view.ring!.id === before.id) cluster.run(1);
-    cluster.isLost = (_from, _to, kind) => kind === "pulledSlots";
+    cluster.isLost = (_from, _to, kind) => kind === "pulledSlots" || kind === "digestReply";
     cluster.events.length = 0;
     cluster.request("n1", { kind: "command", command: "evict", member: "n5" });
 

@@ -59,7 +59,8 @@ describe("a change of the ring", () => {
     expect(cluster.answer(cluster.set(lost[0]!, key, "new"))).toMatchObject({ kind: "written" });
     while (first.view.ring!.id === before.id) cluster.run(1);
     expect(first.view.ring!.id).toBe(joined.id);
-    cluster.isLost = (from_, to_, kind) => missed(from_, to_, kind) || kind === "pulledSlots";
+    cluster.isLost = (from_, to_, kind) =>
+      missed(from_, to_, kind) || kind === "pulledSlots" || kind === "digestReply";
     cluster.run(20);
     cluster.request("n1", { kind: "command", command: "evict", member: "n5" });
     cluster.run(100);
