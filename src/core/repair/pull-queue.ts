@@ -27,9 +27,7 @@ export class PullQueue {
   readonly answers = new Uint8Array(SLOT_COUNT);
   readonly inFlight: Asked[] = [];
   readonly check = new DigestCheck();
-  /** Whether the source is asked last, because it has left a request unanswered and sent no reply since. */
-  isSilent = false;
-  /** How long a request may take before that. It doubles each time, so that a slow source can answer. */
+  /** After this long without a reply, the source is silent. It doubles each time, so a slow one can answer. */
   patienceMs = REPLICA_TIMEOUT_MS;
   /** `isUsable`: the member is reachable. `isMember`: the member may return, so it is worth waiting for. */
   isUsable = false;
@@ -61,7 +59,6 @@ export class PullQueue {
 
   /** When the source will count as silent. */
   get silentMs(): number {
-    if (this.isSilent) return Number.POSITIVE_INFINITY;
     return (
       Math.min(this.check.sinceMs, this.inFlight[0]?.sentMs ?? Number.POSITIVE_INFINITY) + this.patienceMs
     );

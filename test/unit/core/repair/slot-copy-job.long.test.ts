@@ -693,6 +693,20 @@ describe("SlotCopyJob after a ring change", () => {
     expect(done).toEqual([[SLOT, 1]]);
   });
 
+  test("pump waits for the digest checks, and pulls nothing, when several sources are late", () => {
+    const candidates = [..."bcd"] as MemberId[];
+    const { usable, pulls, advance } = makeCopy({
+      ...PLANNED,
+      candidates: () => candidates,
+      needed: () => 1,
+    });
+    usable.add("d");
+
+    for (let ms = 0; ms < 1_000; ms += 50) advance(ms, candidates);
+
+    expect(pulls).toEqual([]);
+  });
+
   test("pump finishes a slot whose only source takes 400 ms for each reply", () => {
     const only = ["b" as MemberId];
     const made = makeCopy({ ...PLANNED, slots: [SLOT], candidates: () => only, needed: () => 1 });
