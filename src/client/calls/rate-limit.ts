@@ -7,7 +7,7 @@ import { type CallOptions, checkDuration, invalidArgument, type Ttl } from "./ar
 export interface RateLimitOptions extends CallOptions {
   /** How many tokens return to the bucket in each `per`, evenly; at least 1. */
   readonly limit: number;
-  /** The period of `limit`: milliseconds, or a string such as `"1m"`. */
+  /** The period of `limit`: milliseconds, or a string such as `"1m"`. Each has its own bucket in the key. */
   readonly per: Ttl;
   /** How many tokens the full bucket holds; at least 1. @default `limit` */
   readonly burst?: number | undefined;
@@ -42,7 +42,7 @@ export function resultOf(
   { level, cost }: Record<"level" | "cost", number>,
 ): RateLimitResult {
   const parts = partsPerToken(rule);
-  const tokens = Math.floor(level / parts);
+  const tokens = Math.max(0, Math.floor(level / parts));
   if (cost <= tokens) return { allowed: true, remaining: tokens - cost, retryAfterMs: 0 };
   const retryAfterMs = cost > rule.burst ? Number.POSITIVE_INFINITY : fillMs(rule, cost * parts - level);
   return { allowed: false, remaining: tokens, retryAfterMs };

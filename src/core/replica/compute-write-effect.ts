@@ -15,13 +15,15 @@ import {
 import {
   asPinned,
   bareValue,
+  dataVersionOf,
   EVICTED_LAST_HEADER,
   hasMetadata,
   isNegativeOrPlaceholder,
   keptUntil,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
-import { bucketAt, contentOf, levelAfter } from "../shared/token-bucket.ts";
+import { bucketsIn, contentOf } from "../shared/stored-buckets.ts";
+import { afterTaking, bucketOf, levelAfter, levelOf, PERIODS_MAX, refilled } from "../shared/token-bucket.ts";
 import { isBatched, isKept, isLive, isPrepared } from "../store/entry.ts";
 import { preparedOver } from "./write-intents.ts";
 
@@ -47,6 +49,7 @@ export type Current = Pick<Entry, "value" | "format" | "expiresAt" | "version">;
 /**
  * Returns the key's entry as the write should see it, which is normally what a reader would see. A
  * compare-and-set `put` also sees stale values and load placeholders, because `getOrSet` must replace them.
+ * So does a `put` for an absent key, if they are newer than its `ifVersion` (see `DELETE_IF_ABSENT`).
  */
 export function currentFor<Held extends Current>(
   change: Change,
@@ -54,8 +57,10 @@ export function currentFor<Held extends Current>(
   wallMs: number,
 ): Held | undefined {
   if (held === undefined) return undefined;
-  const isReplacing = change.type === "put" && change.condition === "version";
-  return (isReplacing ? isKept(held, wallMs) : isLive(held, wallMs)) ? held : undefined;
+  const seesHidden =
+    change.type === "put" &&
+    (change.condition === "version" || (change.ifVersion > 0 && dataVersionOf(held) > change.ifVersion));
+  return (seesHidden ? isKept(held, wallMs) : isLive(held, wallMs)) ? held : undefined;
 }
 
 /** The total size of the values in a write, in bytes. */
@@ -168,19 +173,25 @@ function increment(
 }
 
 function takeTokens(change: RateLimitChange, current: Current | undefined, wallMs: number): Decision {
-  const bucket = bucketAt(change, current, wallMs);
-  if (bucket === undefined)
+  const nowMs = Math.floor(wallMs);
+  const stored = current === undefined ? [] : bucketsIn(current, change, nowMs);
+  if (stored === undefined)
     return {
       type: "refuse",
       code: "ERR_WRONG_TYPE",
       message: "The key holds a value that is not a rate limit",
     };
-  const level = levelAfter(change, bucket.level, change.costs);
-  if (level === bucket.level && bucket.isMisdated !== true) return { type: "keep", outcome: level };
-  const content = contentOf(change, { level, atMs: bucket.atMs });
+  const buckets = refilled(stored, nowMs);
+  const own = bucketOf(change, buckets, nowMs);
+  if (new Set([own, ...buckets].map(({ perMs }) => perMs)).size > PERIODS_MAX) {
+    const message = `The key has rate limits with ${PERIODS_MAX} other periods: use a fixed per, or another key`;
+    return { type: "refuse", code: "ERR_TOO_LARGE", message };
+  }
+  const outcome = levelOf(own);
+  const taken = outcome - levelAfter(change, outcome, change.costs);
+  if (taken === 0 && (own.ownUntilMs > 0 || own.missing === 0)) return { type: "keep", outcome };
   const before = current ?? { format: VALUE_FORMAT.msgpack, value: change.metadata };
-  const { value, format } = withMetadataOf(before, content);
-  return { type: "write", outcome: bucket.level, value, format, expiresAt: content.expiresAt };
+  return { type: "write", outcome, ...contentOf(afterTaking(buckets, own, taken), before) };
 }
 
 /** Whether the outcome says that the write had no effect. Replicas need not record such a write. */

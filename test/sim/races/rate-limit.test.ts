@@ -33,6 +33,23 @@ test("rateLimit allows the burst, then one call after retryAfterMs, and forgets 
   });
 });
 
+test("rateLimit keeps two periods on one key apart, and delete resets both", async () => {
+  const { own } = await startScene();
+
+  await own(async (cache) => {
+    const isAllowed = async () =>
+      (await cache.rateLimit("k", { limit: 20, per: "1s" })).allowed &&
+      (await cache.rateLimit("k", { limit: 5, per: "15m" })).allowed;
+    const allowed: boolean[] = [];
+    for (const _ of range(30)) allowed.push(await sleep(150).then(isAllowed));
+    expect(allowed).toEqual(range(30).map((index) => index < 5));
+
+    await cache.delete("k");
+    expect((await cache.rateLimit("k", { limit: 20, per: "1s" })).remaining).toBe(19);
+    expect((await cache.rateLimit("k", { limit: 5, per: "15m" })).remaining).toBe(4);
+  });
+});
+
 test("a bucket takes a view's prefix and tags, but not its TTL or pinning, and is evicted last", async () => {
   const { own } = await startScene();
 
