@@ -4,6 +4,7 @@ import { type CommandClass, type Grants, mayUseKey } from "../../base/connection
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { CallReply } from "../core/contract/state-machine-types.ts";
 import type { EntryTags } from "../core/order/call-order.ts";
+import { isRemoval } from "../core/order/failed-removals.ts";
 import type { Step } from "../core/order/step.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
 import { combine, isCombinable } from "./combined-write.ts";
@@ -11,6 +12,8 @@ import type { OrderedCall } from "./ordered-call.ts";
 
 /** The most calls in one write, which bounds the work of a single step. The next write takes the others. */
 const GROUP_CALLS_MAX = 4_096;
+/** The share of its timeout that a call may lose by sharing a write with a delete. */
+const LOST_SHARE_MAX = 1 / 4;
 
 export interface Group {
   /** The write, and the calls behind it. */
@@ -34,6 +37,11 @@ export function groupBehind(
   const { grants } = driver;
   if ((step.kind !== "write" && step.kind !== "take") || !mayJoin(first, grants)) return undefined;
   const { key, write } = step;
+  // A write with a delete ends by that call's deadline: later it could remove what followed the error.
+  const endMsOf = (call: OrderedCall): number =>
+    isRemoval(call.step) ? deadlineOf(call) : Number.POSITIVE_INFINITY;
+  const leastMsOf = (call: OrderedCall): number => deadlineOf(call) - LOST_SHARE_MAX * call.timeoutMs;
+  let [endMs, leastMs] = [endMsOf(first), leastMsOf(first)];
   const calls = [first];
   for (
     let next = first.ticket.after;
@@ -42,13 +50,16 @@ export function groupBehind(
   ) {
     const { call } = next;
     if (!mayJoin(call, grants) || ("write" in call.step && call.step.write !== write)) break;
+    endMs = Math.min(endMs, endMsOf(call));
+    leastMs = Math.max(leastMs, leastMsOf(call));
+    if (endMs < leastMs) break;
     calls.push(call);
   }
   if (calls.length === 1) return undefined;
 
   // A call whose time is up fails by itself, and the write goes on for the others.
   const limits = (): CallLimits => ({
-    deadlineMs: calls.reduce((latestMs, call) => Math.max(latestMs, deadlineOf(call)), 0),
+    deadlineMs: Math.min(Math.max(...calls.map(deadlineOf)), ...calls.map(endMsOf)),
     isSubCall: true,
     priority: calls.every(({ priority }) => priority === "bulk") ? "bulk" : "single",
     isPatient: calls.every(({ isPatient }) => isPatient === true),

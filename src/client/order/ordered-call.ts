@@ -25,9 +25,9 @@ type OnResult = (call: OrderedCall, result: CallResult, address: string | undefi
 
 /**
  * A call is `waiting` for its turn, `checking` its entry against earlier removals, `sent` by itself, or
- * `combined` with others in one write.
+ * `combined` with others in one write. A removal is `failing` for a moment before it reports its error.
  */
-export type Phase = "waiting" | "checking" | "sent" | "combined";
+export type Phase = "waiting" | "checking" | "sent" | "combined" | "failing";
 
 export class OrderedCall implements Waiter {
   /** The call was made before `close`, so its requests may start during it. */
@@ -40,8 +40,8 @@ export class OrderedCall implements Waiter {
   phase: Phase = "waiting";
   /** Whether the caller has its result, or has cancelled the call. */
   isSettled = false;
-  /** Whether it is a removal that goes on after its caller got a timeout. */
-  isOverdue = false;
+  /** Whether it is a removal that timed out behind a write which may yet store a value. */
+  mayBeOvertaken = false;
   /** When a removal got its turn. It is to remove what was stored until then. */
   turnMs: number | undefined;
   /** Whether a combined write has failed for a reason that may not be this call's. */

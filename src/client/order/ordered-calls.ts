@@ -9,13 +9,13 @@
 // Invariants:
 // 1. A call keeps its ticket for as long as a request for it is in flight, even if it is an aborted write.
 // 2. A call that fails while `waiting` or `checking` was not applied. One that is `combined` may be.
-// 3. The exception is a removal that times out there. It goes on without its caller, because a repeat would
-//    not remove what the earlier calls have yet to store.
+// 3. A removal sends nothing once its caller has an error. Only its repeat does (`removal-repeater.ts`), which
+//    removes nothing that was stored later.
 
 import { CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { allowManyListeners } from "../../io/time/abort-signals.ts";
-import { nextTurn } from "../../io/time/real-timers.ts";
+import { nextTurn, sleep } from "../../io/time/real-timers.ts";
 import type { CallReply } from "../core/contract/state-machine-types.ts";
 import { CallOrder, dependsOnEntry, type EntryTags, type Subject } from "../core/order/call-order.ts";
 import { isRemoval } from "../core/order/failed-removals.ts";
@@ -27,7 +27,13 @@ import { type CallResult, type Scheduling, SingleWaiter, type Waiter } from "../
 import { type Group, groupBehind } from "./call-group.ts";
 import { checkOf, entryIn, releaseLease } from "./entry-check.ts";
 import { OrderedCall, type Task, type TimeLimit } from "./ordered-call.ts";
-import { isTransient, RemovalRepeater, type ScanKeys } from "./removal-repeater.ts";
+import {
+  CLOCK_ERROR_MS,
+  isTransient,
+  RemovalRepeater,
+  type ScanKeys,
+  type Stored,
+} from "./removal-repeater.ts";
 import { RequestSender } from "./request-sender.ts";
 import { WaitingCalls } from "./waiting-calls.ts";
 
@@ -177,9 +183,11 @@ export class OrderedCalls {
 
   #wait(call: OrderedCall): void {
     // The client's core times the other calls, which have a request in flight.
-    if (call.isSettled || call.isOverdue) return;
+    if (call.isSettled) return;
     call.hasWaited ||= call.phase === "waiting";
-    if (call.phase === "waiting" || call.phase === "combined") this.#waiting.add(call);
+    // Invariant 3: a delete fails with its combined write, which ends by its deadline.
+    if (call.phase === "combined" && isRemoval(call.step)) this.#waiting.delete(call);
+    else if (call.phase === "waiting" || call.phase === "combined") this.#waiting.add(call);
   }
 
   #startReady(): void {
@@ -195,6 +203,7 @@ export class OrderedCalls {
 
   #begin(call: OrderedCall): void {
     const { ticket } = call;
+    if (call.phase === "failing") return;
     if (isRemoval(call.step)) call.turnMs = this.#driver.nowMs();
     const suspects = this.#order.suspectsOf(ticket);
     const mayBeOutdated =
@@ -243,15 +252,15 @@ export class OrderedCalls {
     if (isDeferred) {
       call.phase = "waiting";
       this.#wait(call);
-    } else if (isOutdated) void this.#repair(call);
+    } else if (isOutdated) void this.#repair(call, entry);
     else if (call.isWrite) this.#proceed(call);
     else this.#end(call, result);
   }
 
-  async #repair(call: OrderedCall): Promise<void> {
+  async #repair(call: OrderedCall, entry: Stored): Promise<void> {
     const release = this.#driver.hold();
     try {
-      await this.#repeater.repair(call.ticket.key, this.#limitsOf(call));
+      await this.#repeater.repair(call.ticket.key, this.#limitsOf(call), entry);
       call.isRepaired = true;
       if (!call.isSettled) this.#begin(call);
     } catch (error) {
@@ -285,17 +294,19 @@ export class OrderedCalls {
       if (isRemoval(call.step)) call.turnMs = this.#driver.nowMs();
       this.#wait(call);
     }
-    const results = await run().catch((error: CacheError) =>
+    const results = await run().catch(async (error: CacheError) => {
       // A refusal may concern only one call, and a failure of the cluster concerns all.
-      isTransient(error) || error.applied !== "no"
-        ? calls.map(({ isWrite }) => (isWrite ? error : withApplied(error, undefined)))
-        : [],
-    );
+      if (!isTransient(error) && error.applied === "no") return [];
+      const pauseMs = Math.max(...calls.map((call) => this.#pauseMsOf(call, error)));
+      if (pauseMs > 0) await sleep(pauseMs);
+      return calls.map(({ isWrite }) => (isWrite ? error : withApplied(error, undefined)));
+    });
     const first = calls[0]!; // a group has a write
     for (const [index, call] of calls.entries()) {
       call.phase = "waiting";
       call.mustRunAlone = results.length === 0;
       if (call !== first && (index < results.length || call.isSettled)) this.#order.leave(call.ticket);
+      else if (index >= results.length && isRemoval(call.step)) this.#wait(call);
     }
     for (const [index, result] of results.entries()) this.#settle(calls[index]!, result, undefined);
     // The first call keeps the key until these callers have made their next calls, which then form one group.
@@ -326,26 +337,55 @@ export class OrderedCalls {
     const message = `Timed out after ${Math.round(call.timeoutMs)} ms (${cause})`;
     const expired = this.#driver.firstConnection.refusal() ?? cacheErrorWithoutStack(code, message);
     const error = withApplied(expired, call.isWrite ? applied : undefined);
-    if (isRemoval(call.step) && !this.#driver.isClosed) this.#goOnWithoutCaller(call, error);
+    if (isRemoval(call.step)) {
+      const nowMs = this.#driver.nowMs();
+      // It is to remove what the earlier calls have stored by now.
+      call.turnMs = nowMs;
+      call.mayBeOvertaken = this.#order.mayFollowWrite(
+        call.ticket,
+        (earlier) => !isRemoval(earlier.step) && this.#waiting.deadlineOf(earlier) > nowMs,
+      );
+    }
     // Invariant 1.
-    else if (isCombined) this.#settle(call, error, undefined);
+    if (isCombined) this.#settle(call, error, undefined);
     else this.#end(call, error);
     this.#startReady();
   }
 
-  /** Invariant 3. */
-  #goOnWithoutCaller(call: OrderedCall, error: CacheError): void {
-    // A combined write may have stored the value of a later call already, which a repeat must keep.
-    const sinceMs =
-      call.phase === "combined" ? Number.NEGATIVE_INFINITY : this.#waiting.limitOf(call).startMs;
-    call.isOverdue = true;
-    call.limit = undefined;
-    call.caller.settle(withApplied(this.#repeater.maybeRepeat(call.step, error, sinceMs), "maybe"));
-  }
-
   #end(call: OrderedCall, result: CallResult, address?: string): void {
+    const pauseMs = result instanceof CacheError ? this.#pauseMsOf(call, result) : 0;
+    if (pauseMs > 0) {
+      void this.#endAfter(pauseMs, call, result);
+      return;
+    }
     this.#order.leave(call.ticket);
     this.#settle(call, result, address);
+  }
+
+  /**
+   * How long a removal keeps its error and its ticket. The cutoff of its repeat must lie clearly after the
+   * writes that preceded the call, and clearly before those that follow the error.
+   */
+  #pauseMsOf(call: OrderedCall, error: CacheError): number {
+    if (!isRemoval(call.step) || !isTransient(error) || call.phase === "failing") return 0;
+    // One pause covers all parts of a bulk call.
+    const sinceMs = call.priority === "bulk" ? this.#waiting.limitOf(call).startMs : this.#turnMsOf(call);
+    return sinceMs + 2 * CLOCK_ERROR_MS - this.#driver.nowMs();
+  }
+
+  async #endAfter(pauseMs: number, call: OrderedCall, result: CallResult): Promise<void> {
+    const release = this.#driver.hold();
+    call.phase = "failing";
+    call.mustRunAlone = true;
+    this.#waiting.delete(call);
+    await sleep(pauseMs);
+    this.#end(call, result);
+    this.#startReady();
+    release();
+  }
+
+  #turnMsOf(call: OrderedCall): number {
+    return call.turnMs ?? this.#waiting.limitOf(call).startMs;
   }
 
   #settle(call: OrderedCall, result: CallResult, address: string | undefined): void {
@@ -353,10 +393,8 @@ export class OrderedCalls {
     call.isSettled = true;
     this.#waiting.delete(call);
     const outcome =
-      result instanceof CacheError
-        ? this.#repeater.maybeRepeat(call.step, result, call.turnMs ?? this.#waiting.limitOf(call).startMs)
-        : result;
-    if (!call.isOverdue) call.caller.settle(outcome, address);
+      result instanceof CacheError ? this.#repeater.maybeRepeat(call, result, this.#turnMsOf(call)) : result;
+    call.caller.settle(outcome, address);
   }
 }
 

@@ -1,11 +1,21 @@
 // Repeats the deletes, invalidations and clears that failed in an outage (`core/order/failed-removals.ts`).
+//
+// A repeat removes only what was stored before its caller got the error, and spares what the call itself
+// would have spared. Where that does not complete the call's work, the error or a warning says so.
 
+import { mayUseKey } from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
 import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import { stampOf } from "../../core/cluster/hybrid-clock.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { DELETE_IF_ABSENT, deleteOf } from "../../core/messages/values.ts";
-import { dataVersionOf, hasMetadata, tagChecksumOf, tagsOf } from "../../core/shared/entry-metadata.ts";
+import {
+  dataVersionOf,
+  hasMetadata,
+  isLock,
+  tagChecksumOf,
+  tagsOf,
+} from "../../core/shared/entry-metadata.ts";
 import { HEAD } from "../../core/store/value-head.ts";
 import { setTimeout } from "../../io/time/real-timers.ts";
 import {
@@ -14,10 +24,10 @@ import {
   FailedRemovals,
   isRemoval,
 } from "../core/order/failed-removals.ts";
-import type { Step } from "../core/order/step.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
 import { outcomeIn } from "../driver/waiters.ts";
+import type { OrderedCall } from "./ordered-call.ts";
 
 /** The pause before a repeat. Other clients can read an outdated entry for this long after an outage. */
 const PAUSE_MS = 250;
@@ -25,6 +35,8 @@ const PAUSE_MS = 250;
 const REPEATS_MAX = 16;
 /** Versions come from the clocks of other machines, which can be ahead by this much. */
 const CLOCK_SKEW_MS = 100;
+/** How far a client's estimate of synchronized clocks can be off, by rounding and by a round trip. */
+export const CLOCK_ERROR_MS = 5;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -35,7 +47,7 @@ export type ScanKeys = (
   options: { readonly prefix: string; readonly timeoutMs: number; readonly signal: AbortSignal },
 ) => AsyncIterable<readonly string[]>;
 
-type Stored = Pick<GetReply, "format" | "value" | "version">;
+export type Stored = Pick<GetReply, "format" | "value" | "version">;
 
 export class RemovalRepeater {
   readonly failed = new FailedRemovals();
@@ -43,6 +55,7 @@ export class RemovalRepeater {
   readonly #scanKeys: ScanKeys;
   readonly #closing = new AbortController();
   #isRunning = false;
+  #hasWarned = false;
 
   constructor(driver: ClientDriver, scanKeys: ScanKeys) {
     this.#driver = driver;
@@ -51,40 +64,50 @@ export class RemovalRepeater {
   }
 
   /** Returns the error of a failed call. If the call is a removal that may succeed later, it is repeated. */
-  maybeRepeat(step: Step, error: CacheError, turnMs: number): CacheError {
-    if (!isTransient(error) || !isRemoval(step) || this.#driver.isClosed) return error;
+  maybeRepeat({ step, mayBeOvertaken }: OrderedCall, error: CacheError, turnMs: number): CacheError {
+    const driver = this.#driver;
+    if (!isTransient(error) || !isRemoval(step) || driver.isClosed) return error;
+    if (step.kind === "write" && !mayUseKey(driver.grants, "read", step.key))
+      return notRepeated(error, "its user may not read the key");
     // A write that begins after the failure must stay.
-    const isRepeated = this.failed.add(step, Math.min(turnMs + CLOCK_SKEW_MS, this.#driver.nowMs()));
+    const isAdded = this.failed.add(step, Math.min(turnMs + CLOCK_SKEW_MS, driver.nowMs() - CLOCK_ERROR_MS));
     if (!this.#isRunning) this.#runLater();
-    if (isRepeated) return amended(error, { applied: "maybe", details: { isRepeated } });
-    const limit = `The client will not repeat this removal, because too many wait (at most ${FAILED_REMOVALS_MAX})`;
-    return amended(error, {
-      message: `${error.message}. ${limit}: repeat the call`,
-      details: { isRepeated },
-    });
+    // Some of an invalidation's tags may have found room.
+    const applied = isAdded || step.kind === "invalidate" ? "maybe" : error.applied;
+    if (isAdded && !mayBeOvertaken) return amended(error, { applied, details: { isRepeated: true } });
+    const reason = isAdded
+      ? "an earlier write of this client may still store a value"
+      : `too many wait (at most ${FAILED_REMOVALS_MAX})`;
+    return notRepeated(amended(error, { applied }), reason);
   }
 
   /** Whether a failed removal was to remove this entry. */
   covers(key: string, entry: Stored): boolean {
-    return this.failed.size > 0 && this.#isStoredBy(entry, this.failed.cutoffMsOf(key, tagTextsOf(entry)));
+    return this.failed.size > 0 && dataVersionOf(entry) <= this.#cutoffOf(key, entry);
   }
 
   /**
-   * Deletes the key's entry if {@link covers} holds for it. Also ends a load, which may have begun earlier.
+   * Deletes the key's entry if {@link covers} holds for it, even if reads miss it: a stale value, or the
+   * placeholder of a load.
+   *
+   * @param seen The entry as a call has found it.
    */
-  async repair(key: string, limits: CallLimits): Promise<void> {
+  async repair(key: string, limits: CallLimits, seen?: Stored): Promise<void> {
     const driver = this.#driver;
     for (let isDone = false; !isDone; ) {
       const read = { kind: "get", key, want: "entry", select: HEAD, skipsNear: true } as const;
       const entry = (await driver.call(read, limits)) as GetReply;
-      if (entry.found && !this.covers(key, entry)) return;
-      const change = entry.found ? deleteOf(entry.version) : DELETE_IF_ABSENT;
-      isDone = outcomeIn(await driver.call({ kind: "write", key, change }, limits)) === true;
+      const cutoff = this.#cutoffOf(key, entry.found ? entry : (seen ?? entry));
+      if (cutoff < 0 || (entry.found && dataVersionOf(entry) > cutoff)) return;
+      const change = entry.found ? deleteOf(entry.version) : { ...DELETE_IF_ABSENT, ifVersion: cutoff };
+      isDone = outcomeIn(await driver.call({ kind: "write", key, change }, limits)) === true || !entry.found;
     }
   }
 
-  #isStoredBy(entry: Stored, cutoffMs: number): boolean {
-    return cutoffMs > Number.NEGATIVE_INFINITY && dataVersionOf(entry) <= this.#versionAt(cutoffMs);
+  /** The highest data version that failed removals were to remove, for such an entry; -1 for none. */
+  #cutoffOf(key: string, entry: Stored): number {
+    const cutoffMs = this.failed.cutoffMsOf(key, isLock(entry) ? "lock" : tagTextsOf(entry));
+    return cutoffMs === Number.NEGATIVE_INFINITY ? -1 : this.#versionAt(cutoffMs);
   }
 
   /** The highest version of that millisecond on the cluster's clock. */
@@ -111,9 +134,19 @@ export class RemovalRepeater {
       await this.#repeat(removal);
     } catch (error) {
       if (error instanceof CacheError && isTransient(error)) return false;
+      this.#warn(error);
     }
     this.failed.done(removal);
     return true;
+  }
+
+  #warn(error: unknown): void {
+    if (this.#hasWarned || this.#driver.isClosed) return;
+    this.#hasWarned = true;
+    // A message could quote a key.
+    const code = error instanceof CacheError ? error.code : undefined;
+    const message = `The client has given up repeating a failed removal (${code}), so old values may remain`;
+    process.emitWarning(message, { type: "RingholdWarning", code });
   }
 
   async #repeat({ by, name, cutoffMs }: FailedRemoval): Promise<void> {
@@ -163,6 +196,11 @@ export class RemovalRepeater {
 /** Whether the error says nothing about the call itself, so that the same call may succeed later. */
 export function isTransient({ code }: CacheError): boolean {
   return ["ERR_TIMEOUT", "ERR_UNREACHABLE", "ERR_NO_QUORUM", "ERR_OVERLOADED"].includes(code);
+}
+
+function notRepeated(error: CacheError, reason: string): CacheError {
+  const message = `${error.message}. The client will not repeat this removal in full, because ${reason}: repeat the call`;
+  return amended(error, { message, details: { isRepeated: false } });
 }
 
 function tagTextsOf({ format, value }: Stored): readonly string[] {

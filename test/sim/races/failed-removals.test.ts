@@ -93,23 +93,139 @@ test("getOrSet does not join a load that began before its client's delete, in an
   expect(values).toEqual(["old", "new"]);
 });
 
-test("delete that times out behind a slow write of its client removes that write's value", async () => {
-  const { own, other, wait, cutOwn } = await startScene();
-  const heal = cutOwn();
+describe.each(Object.keys(REMOVALS))("%s that times out", (name) => {
+  const isRepeated = (cache: Cache) => REMOVALS[name]!(cache).catch(({ details }) => details.isRepeated);
+  const PATIENT = { timeout: 20_000 };
 
-  const [calls] = await own(async (cache) => [
-    Promise.all([
-      cache.set("k", "old", { timeout: 20_000 }),
-      cache.delete("k").catch(({ details }) => details.isRepeated),
-    ]),
-  ]);
+  test.each<[string, (cache: Cache) => readonly Promise<unknown>[]]>([
+    ["behind a slow read", (cache) => [cache.get("v:k", PATIENT), isRepeated(cache)]],
+    ["before a slow read", (cache) => [isRepeated(cache), isRepeated(cache), cache.get("v:k", PATIENT)]],
+    [
+      "among many others",
+      (cache) => Array.from({ length: 30 }, () => [isRepeated(cache), cache.has("v:k")]).flat(),
+    ],
+  ])("%s keeps a value that another client stores after the error", async (_, callsOf) => {
+    const { own, other, wait, cutOwn } = await startScene();
+    await own((cache) => cache.set("v:k", "old", TAGGED));
+    const heal = cutOwn();
+    await own(async (cache) => void Promise.allSettled(callsOf(cache)));
+    await wait(1_050);
+
+    await other((cache) => cache.set("v:k", "new", TAGGED));
+    heal();
+    await wait(10_000);
+
+    expect(await other((cache) => cache.get("v:k"))).toBe("new");
+  });
+
+  test("behind a write that may yet be stored says that it is not repeated in full", async () => {
+    const { own, cutOwn } = await startScene();
+    cutOwn();
+
+    const said = await own((cache) => {
+      cache.set("v:k", "late", { ...TAGGED, ...PATIENT }).catch(() => undefined);
+      cache.get("v:k").catch(() => undefined);
+      return isRepeated(cache);
+    });
+
+    expect(said).toBe(false);
+  });
+
+  test("behind writes that have failed, and beside unrelated ones, is repeated", async () => {
+    const { own, cutOwn } = await startScene();
+    cutOwn();
+
+    const said = await own((cache) => {
+      for (const value of [1, 2, 3]) cache.set("v:k", value, TAGGED).catch(() => undefined);
+      if (name !== "clear") cache.set("unrelated", 1, PATIENT).catch(() => undefined);
+      return isRepeated(cache);
+    });
+
+    expect(said).toBe(true);
+  });
+});
+
+test("clear that times out behind a slow read keeps the value of its client's next set", async () => {
+  const { world, own } = await startScene();
+
+  await own(async (cache) => {
+    const slow = cache.locate("v:slow").replicas;
+    const key = ["v:a", "v:b", "v:c", "v:d"].find((each) => cache.locate(each).replicas[0] !== slow[0])!;
+    world.pause(slow[0]!, 100);
+    const calls = [
+      cache.get("v:slow"),
+      cache
+        .view("v:")
+        .clear({ timeout: 20 })
+        .catch(({ code }) => code),
+    ];
+    expect(await Promise.all([...calls, cache.set(key, "new")])).toEqual([undefined, "ERR_TIMEOUT", true]);
+    await sleep(2_000);
+    expect(await cache.get(key)).toBe("new");
+  });
+});
+
+describe.each([
+  ["clear", (cache: Cache) => cache],
+  ["a view's clear", (cache: Cache) => cache.view("v:")],
+  ["a namespace's clear", (cache: Cache) => cache.namespace("n")],
+])("%s that is repeated", (_, viewOf) => {
+  test.each([1_000, 40_000])(
+    "after %i ms spares a lock, even if its client reads the lock's key",
+    async (ms) => {
+      const { own, other, wait, cutOwn } = await startScene();
+      await other((cache) =>
+        Promise.all([viewOf(cache).lock("job", { lease: "10m" }), viewOf(cache).set("k", 1)]),
+      );
+      const heal = cutOwn();
+      await own((cache) =>
+        expect(viewOf(cache).clear()).rejects.toMatchObject({ details: { isRepeated: true } }),
+      );
+      await wait(ms);
+      heal();
+
+      expect(await own((cache) => viewOf(cache).has("lock:job", { timeout: 10_000 }))).toBe(true);
+      await wait(5_000);
+
+      expect(await other((cache) => viewOf(cache).has("k"))).toBe(false);
+      await own((cache) => expect(viewOf(cache).lock("job")).rejects.toMatchObject({ code: "ERR_LOCKED" }));
+    },
+  );
+});
+
+test.each([
+  ["before", "loaded"],
+  ["after", "stale"],
+])(
+  "delete that is repeated finds a stale value from %s its error, and getOrSet gives the %s one",
+  async (when, value) => {
+    const { own, other, wait, cutOwn } = await startScene();
+    const store = () => other((cache) => cache.set("k", "stale", { ttl: 10, staleFor: "1h" }));
+    if (when === "before") await store();
+    const heal = cutOwn();
+    await own((cache) => cache.delete("k").catch(() => undefined));
+    if (when === "after") await store();
+    heal();
+    await wait(5_000);
+
+    expect(await other((cache) => cache.getOrSet("k", () => "loaded"))).toBe(value);
+  },
+);
+
+test("deleteMany says that it is not repeated when only some of its keys find room", async () => {
+  const { own, wait, cutOwn } = await startScene();
+  cutOwn();
   await wait(4_000);
-  heal();
-  expect(await own(() => calls!)).toEqual([true, true]);
 
-  expect(await own((cache) => cache.get("k"))).toBeUndefined();
-  await wait(5_000);
-  expect(await other((cache) => cache.get("k"))).toBeUndefined();
+  await own(async (cache) => {
+    await cache
+      .invalidateTags(Array.from({ length: 99_999 }, (_, index) => `t${index}`))
+      .catch(() => undefined);
+    await expect(cache.deleteMany(["a", "b"])).rejects.toMatchObject({
+      applied: "maybe",
+      details: { isRepeated: false },
+    });
+  });
 });
 
 test("delete that times out in a combined write keeps the value of the set behind it", async () => {

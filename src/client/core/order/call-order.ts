@@ -58,7 +58,10 @@ export class Ticket<Call> implements Subject {
   followsWanted = false;
   /** Whether no earlier ticket of its key conflicts with it. */
   hasTurn = false;
-  /** Its neighbours among the tickets of its key, and among all tickets other than removals. */
+  /**
+   * Its neighbours among the tickets of its key, and among all tickets other than removals. A removal's
+   * `older` is the ticket that it waits for.
+   */
   before: Ticket<Call> | undefined;
   after: Ticket<Call> | undefined;
   older: Ticket<Call> | undefined;
@@ -76,6 +79,8 @@ export class Ticket<Call> implements Subject {
 }
 
 const NONE: readonly never[] = Object.freeze([]);
+/** Many removals can time out together, so each compares itself with at most this many earlier tickets. */
+const COMPARED_MAX = 10_000;
 
 /** The tickets of one client. After each change, start the calls that {@link CallOrder.next} returns. */
 export class CallOrder<Call> {
@@ -193,6 +198,7 @@ export class CallOrder<Call> {
     const blocker = this.#removalOf(ticket, NONE) ?? (isOnKey(ticket) ? undefined : conflictOf(ticket, from));
     if (blocker === undefined) this.#ready.push(ticket);
     else waitFor(blocker, ticket);
+    if (isRemoval(ticket)) ticket.older = blocker;
     if (blocker !== undefined && ticket.access === "overwrite") this.#awaited.add(blocker);
   }
 
@@ -220,6 +226,17 @@ export class CallOrder<Call> {
     if (suspect.number === 0) this.#offer(ticket, undefined);
     else waitFor(suspect, ticket);
     return true;
+  }
+
+  /** Whether a waiting call may follow a write that `isOpen`, and whose result it would change. */
+  mayFollowWrite(ticket: Ticket<Call>, isOpen: (call: Call) => boolean): boolean {
+    const link = isOnKey(ticket) ? "before" : "older";
+    let count = 0;
+    for (let each = ticket[link]; each !== undefined; each = each[link]) {
+      const isWrite = each.access === "update" || each.access === "overwrite";
+      if (++count > COMPARED_MAX || (isWrite && mayChange(ticket, each) && isOpen(each.call))) return true;
+    }
+    return false;
   }
 
   /** Whether no earlier removal concerns the call, if its key's entry has these tags. */

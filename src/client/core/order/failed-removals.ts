@@ -74,9 +74,11 @@ export class FailedRemovals {
   }
 
   /** The latest cutoff for an entry with this key and these tags; `-Infinity` if there is none. */
-  cutoffMsOf(key: string, tags: readonly string[]): number {
+  cutoffMsOf(key: string, tags: readonly string[] | "lock"): number {
     const names = this.#byName;
     let latestMs = names.key.get(key)?.cutoffMs ?? NO_CUTOFF;
+    // Invalidations and clears spare locks.
+    if (tags === "lock") return latestMs;
     for (const tag of tags) latestMs = Math.max(latestMs, names.tag.get(tag)?.cutoffMs ?? NO_CUTOFF);
     for (const { name, cutoffMs } of names.prefix.values())
       if (isWithin(key, name)) latestMs = Math.max(latestMs, cutoffMs);
