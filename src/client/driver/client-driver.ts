@@ -28,6 +28,7 @@ import { Connections, type Dial } from "./connections.ts";
 import { CoreRunner, type InputGate } from "./core-runner.ts";
 import { connectError, FirstConnection } from "./first-connection.ts";
 import { InFlightWork } from "./in-flight-work.ts";
+import type { KnownCluster } from "./known-cluster.ts";
 import { distancesFrom } from "./member-distance.ts";
 import type { NearLayer } from "./near-layer.ts";
 import { PendingCalls } from "./pending-calls.ts";
@@ -119,6 +120,10 @@ export class ClientDriver {
   /** The user's ACL grants; `undefined` for unrestricted access, and before the first connection. */
   get grants(): Grants | undefined {
     return this.#connections.grants;
+  }
+
+  get cluster(): KnownCluster {
+    return this.#connections.cluster;
   }
 
   nowMs(): number {

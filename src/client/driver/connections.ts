@@ -18,6 +18,7 @@ import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts
 import type { ClientInput } from "../core/contract/state-machine-types.ts";
 import { CLIENT_TIMING } from "../core/contract/timeouts-and-limits.ts";
 import type { ResolvedClientOptions } from "./client-settings.ts";
+import { KnownCluster } from "./known-cluster.ts";
 
 /** Opens a connection to a node. Tests replace it with a fake. */
 export type Dial = (options: DialOptions) => Promise<Link>;
@@ -45,6 +46,7 @@ const CLIENT_ID_MAX = 2 ** 48 - 1;
 export class Connections {
   readonly clientId = randomInt(1, CLIENT_ID_MAX);
   readonly dialMsMax: number = CLIENT_TIMING.dialMsMax + refusalDelayMs();
+  readonly cluster = new KnownCluster();
   readonly #options: ResolvedClientOptions;
   readonly #dial: Dial;
   readonly #ports: ConnectionsPorts;
@@ -163,8 +165,13 @@ export class Connections {
       const acceptsDirect = capabilities.includes(DIRECT);
       this.#ports.feed({ kind: "link", address, isUp: true, protocol, acceptsDirect });
     }
+    let hasRing = false;
     return {
       onMessages: (messages) => {
+        if (!hasRing && !connection.isDropped && messages.some(announcesRing)) {
+          hasRing = true;
+          this.#noteCluster(address, connection, link);
+        }
         // The cast is safe: the decoder rejects any message from a node that is not a reply.
         if (!connection.isDropped) this.#ports.receive(address, messages as readonly ClientReply[]);
       },
@@ -178,6 +185,17 @@ export class Connections {
       },
       onOversized: (message, reason) => this.#oversized(address, message, reason),
     };
+  }
+
+  /** Only a handshake names the cluster, so a node that has joined one since is dialled again. */
+  #noteCluster(address: string, connection: Connection, link: Link): void {
+    if (link.remote.clusterId !== "") {
+      this.cluster.met(link.remote.clusterId);
+      return;
+    }
+    const reason = "reconnecting, because it has just joined a cluster";
+    link.terminate(reason);
+    this.#lost(address, connection, { reason });
   }
 
   #failed(address: string, connection: Connection, error: unknown): void {
@@ -209,4 +227,9 @@ export class Connections {
     const reply = { ...failure, code: "ERR_TOO_LARGE", message: text } as const;
     this.#ports.feed({ kind: "message", address, message: reply });
   }
+}
+
+/** A node's first ring comes in a full topology. */
+function announcesRing(message: Message): boolean {
+  return message.kind === "topology" && message.ringId !== "";
 }

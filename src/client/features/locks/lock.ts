@@ -41,6 +41,10 @@ export class LockCall {
     this.#go(this.machine.start(monotonicMs()));
   }
 
+  clusterChanged(replacedMs: number): void {
+    this.#go(this.machine.clusterChanged(replacedMs, monotonicMs()));
+  }
+
   /** Releases the lock or stops waiting for it, and resolves when that is done. */
   leave(): Promise<void> {
     return new Promise((resolve) => {
@@ -101,8 +105,8 @@ export class Lock {
   }
 
   /**
-   * A signal that aborts when the lock is released, the cache is closed, or the lease could not be renewed in
-   * time. It aborts before another caller can acquire the lock.
+   * A signal that aborts when the lock is released, the cache is closed, the cluster has lost the lock, or the
+   * lease could not be renewed in time. It aborts before another caller can take over an unrenewed lock.
    */
   get signal(): AbortSignal {
     this.#ended ??= new AbortController();
@@ -127,7 +131,11 @@ export class Lock {
 
   #end(): void {
     if (this.#ended === undefined || this.#ended.signal.aborted) return;
-    const why = this.#call.machine.isLeft ? "was released" : "could not be renewed in time";
+    const { machine } = this.#call;
+    const loss = machine.isWithheld(monotonicMs())
+      ? "was lost with its cluster"
+      : "could not be renewed in time";
+    const why = machine.isLeft ? "was released" : loss;
     const error = new CacheError("ERR_LOCKED", `The lock ${why}`, { details: { name: this.name } });
     this.#ended.abort(withHiddenNames(error));
   }

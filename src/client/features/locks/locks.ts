@@ -36,6 +36,9 @@ export class Locks {
   constructor(driver: ClientDriver) {
     this.#driver = driver;
     driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
+    driver.cluster.onChange = () => {
+      for (const call of this.#calls) call.clusterChanged(driver.cluster.replacedMs);
+    };
   }
 
   /**
@@ -70,6 +73,7 @@ export class Locks {
         this.askOf(plan, () => call.machine.token !== 0),
         parameters,
       );
+      call.clusterChanged(this.#driver.cluster.replacedMs);
       const leave = (): void => void call.leave();
       this.#calls.add(call);
       call.onPhase((phase) => {
@@ -104,8 +108,11 @@ export class Locks {
     if (signal?.aborted === true) return signal.reason;
     if (machine.isLeft) return closedError("no");
     const why = machine.isForeign ? ": its key holds a value that is not a lock" : "";
+    const message = machine.isWithheld(this.#driver.nowMs())
+      ? "The lock may still be held, because the cluster has lost its locks: try again after one lease"
+      : `The lock is already held${why}`;
     const options = { details: { name }, applied: "no" } as const;
-    return machine.error ?? new CacheError("ERR_LOCKED", `The lock is already held${why}`, options);
+    return machine.error ?? new CacheError("ERR_LOCKED", message, options);
   }
 }
 
