@@ -12,6 +12,7 @@ import { TRACED_CALLS } from "../base/traced-calls.ts";
 import type { CollectionKind } from "../core/collections/collection-format.ts";
 import {
   type CallOptions,
+  type CompareAndSetOptions,
   checkKey,
   checkOptions,
   checkPrefix,
@@ -226,9 +227,9 @@ export class Cache<V = unknown> {
   set<T extends V = V, Given extends [V] = [T]>(
     key: string,
     value: Given[0],
-    options?: SetOptions | Ttl,
+    options?: SetOptions | CompareAndSetOptions | Ttl,
   ): Promise<boolean> {
-    return this.#writes.set(key, value, options);
+    return this.#writes.set(key, value, options as SetOptions);
   }
 
   /**
@@ -418,9 +419,9 @@ export class Cache<V = unknown> {
 
   /**
    * Takes tokens from the key's token bucket, if it has enough. The key's replicas decide atomically, on the
-   * cluster's clock. A bucket starts full, is evicted last, and expires when it is full again.
+   * cluster's clock. A key has a bucket for each `per`. It is evicted last, and expires when all are full.
    *
-   * @throws {CacheError} ERR_WRONG_TYPE when the key holds something else
+   * @throws {CacheError} ERR_WRONG_TYPE when the key holds something else; ERR_TOO_LARGE for a ninth `per`
    * @example
    * ```ts
    * const { allowed, retryAfterMs } = await cache.rateLimit("rate:ada", { limit: 100, per: "1m" });

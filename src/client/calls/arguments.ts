@@ -66,8 +66,8 @@ export interface WriteOptions extends CallOptions {
 
 /** Options of `Cache.delete`. */
 export interface DeleteOptions extends WriteOptions {
-  /** Delete only if the entry still has this version (see `getEntry`). */
-  readonly ifVersion?: number | undefined;
+  /** Delete only if the entry still has this version (see `getEntry`). `undefined` is refused. */
+  readonly ifVersion?: number;
 }
 
 /** Milliseconds, or a string such as `"30s"`, `"5m"`, `"2h"`. */
@@ -114,8 +114,19 @@ export interface SetOptions extends WriteOptions, KeepOptions {
   readonly ifAbsent?: boolean | undefined;
   /** Store only when the key is present. */
   readonly ifPresent?: boolean | undefined;
-  /** Compare-and-set: store only when the entry has this version (see `getEntry`). */
-  readonly ifVersion?: number | undefined;
+  /**
+   * Compare-and-set: store only when the entry has this version (see `getEntry`). `undefined` is refused,
+   * unless `ifAbsent` is true.
+   */
+  readonly ifVersion?: number;
+}
+
+/** The options of a compare-and-set on a key that may be absent. */
+export interface CompareAndSetOptions extends Omit<SetOptions, "ifAbsent" | "ifVersion"> {
+  /** The entry's version; `undefined` if the key was absent. */
+  readonly ifVersion: number | undefined;
+  /** Whether the key was absent. */
+  readonly ifAbsent: boolean;
 }
 
 export interface IncrementOptions extends WriteOptions {
@@ -278,6 +289,11 @@ export function checkCondition(options: SetOptions): { condition: Condition; ifV
   for (const [name, value] of Object.entries({ keepTtl, ifAbsent, ifPresent })) {
     if (value !== undefined && typeof value !== "boolean")
       throw invalidArgument(name, "true or false", value);
+  }
+  // `entry?.version` of an absent key must not make the write unconditional.
+  if (ifVersion === undefined && "ifVersion" in options && ifAbsent !== true) {
+    const ifMissing = "if the key was absent, set it with ifAbsent: true, or skip the delete";
+    throw invalidArgument("ifVersion", `the version of an entry (${ifMissing})`, ifVersion);
   }
   if (ifVersion !== undefined && !(Number.isSafeInteger(ifVersion) && ifVersion > 0)) {
     throw invalidArgument("ifVersion", "the version of an entry, as getEntry returns it", ifVersion);
