@@ -99,8 +99,11 @@ export class EvictionOrder {
     }
     if (small > (small + main) * SMALL_SHARE) return SMALL;
     const isFlooded = this.#quietBytes < log.pool.countMax * log.pool.segmentBytes * QUIET_SHARE;
-    const mainPays = !hasSurplus || (isFlooded ? this.#mainTurns >= 1 : this.#isMainGrowing);
-    return mainPays ? MAIN : this.#firstOf(SMALL, LAST_SMALL);
+    if (!hasSurplus || (isFlooded ? this.#mainTurns >= 1 : this.#isMainGrowing)) return MAIN;
+    // The small queue hovers around its share, which must not cost marked values.
+    return !isFlooded && small > ((small + main) * SMALL_SHARE) / 2
+      ? SMALL
+      : this.#firstOf(SMALL, LAST_SMALL);
   }
 
   /** See rule 1. The marked queue must not be empty. */

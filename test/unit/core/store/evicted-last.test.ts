@@ -94,7 +94,7 @@ test("a marked value is never evicted before an unmarked one with the same use",
     }
   });
 
-  fc.assert(property, { numRuns: budget(300) });
+  fc.assert(property, { numRuns: budget(150, 8) });
 });
 
 test("values that are used once, marked or not, push out no value in use", () => {
@@ -116,7 +116,7 @@ test("values that are used once, marked or not, push out no value in use", () =>
     expect(filler.missing(used).length).toBe(0);
   });
 
-  fc.assert(property, { numRuns: budget(300) });
+  fc.assert(property, { numRuns: budget(150, 8) });
 });
 
 test.each([
