@@ -17,6 +17,7 @@ import type { InvalidationRules } from "../core/store/invalidation-table.ts";
 import type { Patch } from "../core/store/store.ts";
 import type { StoreJournal } from "../core/store/store-journal.ts";
 import { checkFormat, FRAME, FrameBuffer, isCount, NewerFormat, readJson } from "./snapshot-format.ts";
+import type { Boot } from "./system-boot.ts";
 
 export const JOURNAL_FORMAT = 1;
 const MAGIC = Buffer.from("RINGJRNL\r\n\u001a\n", "latin1");
@@ -38,6 +39,8 @@ const BUFFER_BYTES = 64 * 1024;
 const FRAME_BYTES_MAX = 32 * 1024;
 
 export interface JournalHead {
+  /** The running system that has written the journal; missing up to 0.11.0. */
+  readonly boot?: Boot;
   /** Set if the journal began with or soon after an operator's snapshot: what tells it from its copies. */
   readonly backupOf?: { readonly inode: string; readonly birthNs: string };
 }

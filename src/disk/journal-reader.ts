@@ -1,5 +1,6 @@
 // Reads the journals of a snapshot. A crash can leave a file's last frame torn, which is ignored: its changes
-// were not acknowledged, or fall in the second before a loss of power. Damage elsewhere hides changes.
+// were not acknowledged. Damage elsewhere hides changes, and so may a restart of the system: a loss of power
+// takes the end of the file without a trace. A backup is meant to end where it does.
 
 import { type FileHandle, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -13,6 +14,7 @@ import {
   FRAME_HEADER_BYTES,
   PREAMBLE_BYTES,
 } from "./snapshot-format.ts";
+import { currentBoot, isSameBoot } from "./system-boot.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -20,7 +22,10 @@ const CHUNK_BYTES = 64 * 1024;
 export async function replayJournal(file: string, replay: JournalReplay): Promise<void> {
   const handle = await open(file, "r");
   try {
-    const { frames } = await openFrames(handle);
+    const { head, frames } = await openFrames(handle);
+    const boot = await currentBoot();
+    const isWhole = replay.isBackup || isSameBoot(head.boot ?? boot, boot);
+    checkFormat(isWhole, "may lack its last second, because the machine has restarted or is another");
     const { size } = await handle.stat();
     while (frames.at < size) {
       const { at } = frames;

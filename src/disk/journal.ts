@@ -21,6 +21,7 @@ import { type DataFolder, syncFolder } from "./data-folder.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
 import { JournalEncoder, journalStart } from "./journal-format.ts";
 import { fileIdentityOf } from "./journal-reader.ts";
+import { currentBoot } from "./system-boot.ts";
 
 /** The most files that starts and failed snapshots may add to one snapshot. Beyond it, they are given up. */
 const FILES_MAX = 256;
@@ -153,7 +154,8 @@ async function createJournal(file: string, isBackup: boolean): Promise<FileHandl
   const handle = await open(part, "w", 0o600);
   try {
     await giveToFolderOwner(part);
-    await handle.writeFile(journalStart(isBackup ? { backupOf: await fileIdentityOf(handle) } : {}));
+    const backup = isBackup ? { backupOf: await fileIdentityOf(handle) } : {};
+    await handle.writeFile(journalStart({ boot: await currentBoot(), ...backup }));
     await syncFile(handle);
     await rename(part, file);
   } catch (error) {

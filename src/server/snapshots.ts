@@ -1,9 +1,10 @@
 // A node's snapshots: the last one is loaded before the node listens, others are written periodically, when
 // an operator asks, and when the node stops. A failed snapshot never stops a node from serving: it shows in
-// the log, status and metrics, and the next one runs on schedule. Between snapshots, a journal records which
-// keys change (`disk/journal.ts`).
+// the log, status and metrics, and the next one runs on schedule, or when the disk has more room. Between
+// snapshots, a journal records which keys change (`disk/journal.ts`).
 
-import { rm } from "node:fs/promises";
+import type { StatsFs } from "node:fs";
+import { rm, statfs } from "node:fs/promises";
 import { formatAddress } from "../base/connection/address.ts";
 import { CacheError } from "../base/errors.ts";
 import type { NodeCore } from "../core/node-core.ts";
@@ -29,6 +30,8 @@ const SYNC_MS = 1_000;
 const JOURNAL_BYTES_MIN = 32 * 2 ** 20;
 /** A journal this full brings the next snapshot forward, or makes the current one go on at full speed. */
 const JOURNAL_SHARE_DUE = 0.5;
+/** A failed snapshot is repeated when the free space has grown by this factor, which bounds the attempts. */
+const ROOM_GROWTH_DUE = 1.25;
 /**
  * A journal that begins this soon after an operator's snapshot keeps values too. With the default interval,
  * the next periodic snapshot comes later, and ends the time for a copy.
@@ -80,6 +83,8 @@ export class Snapshots {
   #failuresTotal = 0;
   /** Whether the last snapshot failed. */
   #hasFailed = false;
+  /** The disk's free bytes when the last snapshot began. */
+  #roomBytes = 0;
   /** Why the last snapshot failed, or its journal was given up. */
   #problem: string | undefined;
   /** Aborted when the node stops. */
@@ -192,6 +197,19 @@ export class Snapshots {
     if (this.#folder.takeoverError !== undefined) return void this.#journal.close();
     this.#journal.sync();
     this.#maybeBeginEarly();
+    if (this.#options.snapshotEveryMs > 0) void this.#maybeBeginAgain();
+  }
+
+  /** Until a snapshot follows a failed one or a journal that was given up, a crash may cost all entries. */
+  async #maybeBeginAgain(): Promise<void> {
+    const hasRoom = this.#hasFailed && (await this.#freeBytes()) > this.#roomBytes * ROOM_GROWTH_DUE;
+    if (this.#hasFailed ? hasRoom : this.#journal.isGivenUp) this.#maybeBeginPeriodic();
+  }
+
+  /** Returns 0 if the system does not say. */
+  async #freeBytes(): Promise<number> {
+    const { bavail = 0, bsize = 0 } = await statfs(this.#folder.path).catch((): Partial<StatsFs> => ({}));
+    return bavail * bsize;
   }
 
   #maybeBeginEarly(): void {
@@ -312,6 +330,7 @@ export class Snapshots {
     const { name: node, cluster } = this.#options;
     const isBackup = occasion === "operator" || wallMs < this.#backupUntilMs;
     let written: Written | undefined;
+    this.#roomBytes = await this.#freeBytes();
     try {
       await this.#folder.add(wallMs, async (handle, stamp) => {
         if (occasion !== "stop") await this.#journal.begin(stamp, { isBackup });

@@ -11,12 +11,15 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
+import fs from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { DataFolder } from "../../../src/disk/data-folder.ts";
 import { Journal } from "../../../src/disk/journal.ts";
+import { isSameBoot } from "../../../src/disk/system-boot.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { resolveNodeOptions } from "../../../src/server/options.ts";
 import { RestoredStore } from "../../../src/server/restored-store.ts";
@@ -103,6 +106,77 @@ function editLast(data: string, kind: string, edit: (bytes: Buffer) => Buffer): 
   const file = filesOf(data, kind).at(-1)!;
   writeFileSync(file, edit(readFileSync(file)));
 }
+
+/** Makes the replacements in `node:fs/promises` reach its importers, until the test ends. */
+function applyFsSpies(): void {
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
+  });
+}
+
+function rebootMachine(): void {
+  const { readFile } = fs;
+  vi.spyOn(fs, "readFile").mockImplementation(async (file, options) =>
+    String(file).endsWith("boot_id") ? "another boot" : readFile(file, options),
+  );
+  applyFsSpies();
+}
+
+test.each(["periodic", "operator"] as const)(
+  "open does not trust a crashed node's %s snapshot after a reboot",
+  async (occasion) => {
+    const node = await running(occasion);
+    await node.crash();
+
+    rebootMachine();
+
+    expect((await open(node.data)).warm.stop).toBe("outlived");
+  },
+);
+
+test("open trusts a backup, and the snapshot of a clean stop, after a reboot", async () => {
+  const node = await running("operator");
+  cpSync(node.data, `${node.data}.copy`, { recursive: true });
+  await node.snapshots.finish(LINEAGE, "clean");
+
+  rebootMachine();
+
+  const [original, copy] = [await open(node.data), await open(`${node.data}.copy`)];
+  expect([original.warm.stop, copy.warm.stop]).toEqual(["clean", undefined]);
+  expect([original.live(), copy.live()]).toEqual([KEYS, KEYS]);
+});
+
+test("isSameBoot compares the times of boots where the system has no boot ID", () => {
+  expect([1_000_900, 1_060_000, "an ID"].map((boot) => isSameBoot(1_000_000, boot))).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
+
+test("a snapshot follows a journal that a full disk has stopped, and is repeated once the disk has room", async () => {
+  const node = await running();
+  const disk = { bavail: 0, bsize: 4_096 };
+  const full = Object.assign(new Error("full"), { code: "ENOSPC" });
+  const statfs = vi.spyOn(fs, "statfs").mockResolvedValue(disk as never);
+  applyFsSpies();
+  const add = vi.spyOn(DataFolder.prototype, "add").mockRejectedValue(full);
+  vi.spyOn(Journal.prototype, "flush").mockImplementationOnce(function (this: Journal) {
+    this.giveUp(full);
+  });
+
+  node.set("set", 20);
+  await expect.poll(() => statfs.mock.calls.length, { timeout: 20_000 }).toBeGreaterThan(3);
+  expect(node.snapshots.status).toMatchObject({ writtenTotal: 1, failuresTotal: 1 });
+  add.mockRestore();
+  disk.bavail = 1_000;
+
+  await expect
+    .poll(() => node.snapshots.status, { timeout: 20_000 })
+    .toEqual({ writtenTotal: 2, failuresTotal: 1 });
+});
 
 test("open loads only the unchanged entries after a crash, and again after a second one", async () => {
   const node = await running();
