@@ -92,6 +92,7 @@ export function componentCacheHandler(
     const kept: StoredEntry = { ...rest, value: new Uint8Array(await new Response(value).arrayBuffer()) };
     if (rest.expire <= 0) return;
     const ttl = boundedTtl(rest.expire * 1000);
+    await records.index.begin(rest.timestamp);
     await (await opened).set(nameOf(key), kept, { ttl, tags: ownTags(rest.tags) });
   };
 
@@ -168,11 +169,12 @@ export function pageCacheHandler(
   refuseOptions("pageCacheHandler", others);
   const opened = opening(cache);
   const report = failureReporter(AFTER_FAILURE);
+  const records = new TagRecords(opened, prefix);
   let release: Release | undefined;
   return class extends PageCacheHandler {
     constructor(context: PageCacheContext) {
-      release ??= releaseOf(opened, { prefix, keepStaticPages, report }, context);
-      super(opened, { prefix, report, release }, context);
+      release ??= releaseOf(opened, { prefix, keepStaticPages, report, records }, context);
+      super(opened, { prefix, report, release, records }, context);
     }
   };
 }
@@ -186,13 +188,14 @@ interface Release {
 
 function releaseOf(
   cache: Promise<Cache>,
-  options: PrerenderedOptions,
+  options: PrerenderedOptions & Pick<PageCacheHandlerParts, "records">,
   { serverDistDir, fs, dev }: PageCacheContext,
 ): Release {
   if (serverDistDir === undefined) return { id: "" };
   const build = new NextBuild(serverDistDir, fs);
   const usedAt = (build.isRunning && build.renderedAt) || nowMs();
   noteFirstUse(cache, options.prefix, usedAt).catch(options.report);
+  options.records.index.begin(usedAt).catch(options.report);
   const isServer = fs !== undefined && dev !== true && build.isComplete;
   return isServer
     ? { id: build.id, build, prerendered: new PrerenderedPages(cache, build, options) }
@@ -203,6 +206,7 @@ interface PageCacheHandlerParts {
   readonly prefix: string;
   readonly report: ReportFailure;
   readonly release: Release;
+  readonly records: TagRecords;
 }
 
 class PageCacheHandler {
@@ -217,13 +221,13 @@ class PageCacheHandler {
 
   constructor(
     cache: Promise<Cache>,
-    { prefix, report, release }: PageCacheHandlerParts,
+    { prefix, report, release, records }: PageCacheHandlerParts,
     context: PageCacheContext,
   ) {
     this.#cache = cache;
     this.#prefix = prefix;
     this.#release = release;
-    this.#records = new TagRecords(cache, prefix);
+    this.#records = records;
     this.#report = report;
     this.#isRevalidation = release.build?.isRevalidation(context._requestHeaders) ?? false;
     release.prerendered?.records.maybeMaintain();
@@ -255,8 +259,11 @@ class PageCacheHandler {
     const found = kept === undefined ? await prerendered?.get(key, context) : { page: pageOf(kept) };
     if (found === undefined) return undefined;
     const allTags = [...(kept?.tags ?? tagsOf(found.page.value)), ...tags, ...softTags];
-    const state = await this.#records.stateOf(allTags, found.page.lastModified);
+    const state = await this.#records.stateOf(allTags, found.page.lastModified, {
+      isBuilt: kept === undefined,
+    });
     if (state === "expired") return undefined;
+    if (state === "unknown") return { ...(await prerendered?.getLocally(key, context)), page: found.page };
     return state === "stale" ? { page: asStale(found.page) } : found;
   }
 
@@ -278,6 +285,7 @@ class PageCacheHandler {
     // Only its own build reads a page, so it must not stay for good.
     const ttlDefault = fetchCache || (await hasDefaultTtl(cache)) ? undefined : PAGE_TTL_MS;
     const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : ttlDefault;
+    await this.#records.index.begin(lastModified);
     await Promise.all([
       cache.set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) }),
       isReplacement ? prerendered?.replace(key) : undefined,

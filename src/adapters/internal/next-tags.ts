@@ -1,15 +1,20 @@
 // Stores when each Next.js tag was last revalidated: one record per tag, checked on every read of an entry.
-// The records never expire and are evicted last, because an entry looks fresh again once its record is gone.
+// A missing record does not mean that the tag was never revalidated: it is rebuilt from an index
+// (`next-revalidation-index.ts`). Entries that are older than the index's knowledge count as expired.
 
 import { createHash } from "node:crypto";
-import type { Cache } from "../../index.ts";
+import type { Cache, ReadOptions } from "../../index.ts";
 import { isClusterTag } from "./long-key-hashing.ts";
+import { RevalidationIndex } from "./next-revalidation-index.ts";
 
 /** Longer keys are hashed. Next.js keys can be long, because they contain the cached function's arguments. */
 const KEY_CHARACTERS_MAX = 200;
 
 /** Ringhold's limit on the tags of an entry. The revalidation times of further ones are still checked. */
 const TAGS_MAX = 64;
+
+/** A rebuilt record only saves reads of the index, and every path has a tag of its own. */
+const REBUILT = Object.freeze({ ifAbsent: true, ttl: "7d", evictLast: false, pinned: false } as const);
 
 /** Next.js derives tags with this prefix from each page's path. */
 const IMPLICIT_TAG = "_N_T_";
@@ -26,30 +31,41 @@ interface TagRecord {
   readonly expired: number;
   /** Entries created before this time have expired. Each revalidation carries this cutoff forward. */
   readonly floor?: number;
+  /** Revalidations before this time are unknown. */
+  readonly since?: number | undefined;
 }
 
+type State = "fresh" | "stale" | "unknown" | "expired";
 type Records = ReadonlyMap<string, TagRecord | undefined>;
 
 /** Stores and checks the tag revalidation times of one Next.js application. */
 export class TagRecords {
   readonly #cache: Promise<Cache>;
   readonly #prefix: string;
+  readonly index: RevalidationIndex;
   /** The read that has not been sent yet. The cached functions of one page share most of their tags. */
   #unsent: { readonly tags: Set<string>; readonly records: Promise<Records> } | undefined;
 
   constructor(cache: Promise<Cache>, prefix: string) {
     this.#cache = cache;
     this.#prefix = prefix;
+    this.index = new RevalidationIndex(cache, prefix);
   }
 
-  /** Returns the state of an entry that has these tags and was made at `timestamp`. */
-  async stateOf(tags: readonly string[], timestamp: number): Promise<"fresh" | "stale" | "expired"> {
+  /**
+   * Returns the state of an entry that has these tags and was made at `timestamp`. If revalidations may be
+   * lost, it has expired, unless it is a page of the build.
+   */
+  async stateOf(tags: readonly string[], timestamp: number, { isBuilt = false } = {}): Promise<State> {
     if (tags.length === 0) return "fresh";
     const found = await this.#read(tags);
     const records = tags.flatMap((tag) => found.get(tag) ?? []);
     const now = nowMs();
-    if (records.some((record) => floorOf(record, now) > timestamp)) return "expired";
-    return records.some(({ stale }) => stale > timestamp) ? "stale" : "fresh";
+    const isUnknown = records.some(({ since = 0 }) => since > timestamp);
+    if ((isUnknown && !isBuilt) || records.some((record) => floorOf(record, now) > timestamp))
+      return "expired";
+    if (records.some(({ stale }) => stale > timestamp)) return "stale";
+    return isUnknown ? "unknown" : "fresh";
   }
 
   /** Marks all entries with these tags as stale. They may still be served for `expire` seconds. */
@@ -68,29 +84,45 @@ export class TagRecords {
 
   async #writeRecords(cache: Cache, tags: readonly string[], expire: number): Promise<void> {
     const now = nowMs();
-    const names = tags.map((tag) => this.#nameOf(tag));
     // Read each tag's old record to keep its `floor`. Otherwise expired entries could come back as stale.
-    const earlier = expire === 0 ? [] : await cache.getMany<TagRecord>(names, { near: false });
-    const entries = names.map((key, index) => {
-      const floor = expire === 0 ? now : floorOf(earlier[index], now);
-      return { key, value: { stale: now, expired: now + expire * 1000, floor } satisfies TagRecord };
+    const earlier = expire === 0 ? undefined : await this.#load(cache, tags, { near: false });
+    const entries = tags.map((tag) => {
+      const held = earlier?.get(tag);
+      const floor = held === undefined ? now : floorOf(held, now);
+      const value: TagRecord = { stale: now, expired: now + expire * 1000, floor, since: held?.since };
+      return { key: this.#nameOf(tag), value };
     });
-    await cache.setMany(entries, { ttl: Number.POSITIVE_INFINITY, evictLast: true });
+    const options = { ttl: Number.POSITIVE_INFINITY, evictLast: true };
+    await Promise.all([cache.setMany(entries, options), this.index.add(tags, now)]);
   }
 
   /** A read that is already in flight is never shared, because it may miss a revalidation. */
   #read(wanted: readonly string[]): Promise<Records> {
     if (this.#unsent === undefined) {
       const tags = new Set<string>();
-      const records = this.#cache.then(async (cache) => {
+      const records = this.#cache.then((cache) => {
         this.#unsent = undefined;
-        const found = await cache.getMany<TagRecord>([...tags].map((tag) => this.#nameOf(tag)));
-        return new Map([...tags].map((tag, index) => [tag, found[index]]));
+        return this.#load(cache, [...tags]);
       });
       this.#unsent = { tags, records };
     }
     for (const tag of wanted) this.#unsent.tags.add(tag);
     return this.#unsent.records;
+  }
+
+  async #load(cache: Cache, tags: readonly string[], options?: ReadOptions): Promise<Records> {
+    const found = await cache.getMany<TagRecord>(
+      tags.map((tag) => this.#nameOf(tag)),
+      options,
+    );
+    const records = await Promise.all(tags.map((tag, index) => found[index] ?? this.#rebuild(cache, tag)));
+    return new Map(tags.map((tag, index) => [tag, records[index]]));
+  }
+
+  async #rebuild(cache: Cache, tag: string): Promise<TagRecord> {
+    const record = { stale: 0, expired: 0, ...(await this.index.find(tag, nowMs())) };
+    await cache.set(this.#nameOf(tag), record, REBUILT);
+    return record;
   }
 
   #nameOf(tag: string): string {
@@ -135,7 +167,6 @@ export function decodedTag(tag: string): string {
 }
 
 /** Returns a cutoff time: entries with this tag that were created before it have expired. */
-function floorOf(record: TagRecord | undefined, now: number): number {
-  if (record === undefined) return 0;
+function floorOf(record: TagRecord, now: number): number {
   return Math.max(record.floor ?? 0, record.expired <= now ? record.expired : 0);
 }

@@ -36,6 +36,10 @@ const apollo = new ApolloCache(cache);
 const pages = new (pageCacheHandler(cache))({});
 const components = componentCacheHandler(cache);
 const component = async () => ({ value: new Blob(["x"]).stream(), tags: [], timestamp: 1, expire: 60 });
+// The first entry creates the index of revalidations, and the first hit of each tag its record.
+await components.set("first", component());
+await components.get("first", ROUTE_TAGS);
+await pages.set("/first", {}, {});
 
 test.each([
   ["Keyv", "get", () => keyv.get("a"), () => keyv.set("a", 1)],

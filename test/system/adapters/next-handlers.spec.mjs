@@ -103,6 +103,42 @@ describe("componentCacheHandler", () => {
     expect(await handler.get("skew", ["_N_T_/skew"])).toBeUndefined();
   });
 
+  test.each([
+    { lost: ["tag:_N_T_/prices"], durations: undefined, isOtherKept: true },
+    { lost: ["tag:_N_T_/prices"], durations: { expire: 60 }, isOtherKept: true },
+    { lost: ["tag:_N_T_/prices", "revalidated"], durations: undefined, isOtherKept: false },
+  ])("misses a revalidated entry when $lost is lost", async ({ lost, durations, isOtherKept }) => {
+    const view = cache.view(`lost:${lost}${durations}:`);
+    const own = componentCacheHandler(view, { prefix: "" });
+    await own.set("a", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 100 }));
+    expect(await own.get("a", ["_N_T_/prices"])).toBeDefined();
+    await own.updateTags(["_N_T_/prices"], durations);
+
+    await view.deleteMany(lost);
+
+    expect(await own.get("a", ["_N_T_/prices"])).toBeUndefined();
+    expect((await own.get("a", ["_N_T_/never-seen"])) !== undefined).toBe(isOtherKept);
+    await own.set("a", Promise.resolve({ ...entryOf("new"), timestamp: Date.now() + 100 }));
+    expect(await textOf(await own.get("a", ["_N_T_/prices"]))).toBe("new");
+  });
+
+  test("misses a revalidated entry without a record after 10,000 later revalidations", async () => {
+    const view = cache.view("overflow:");
+    const own = componentCacheHandler(view, { prefix: "" });
+    await own.set("a", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 100 }));
+    await own.updateTags(["_N_T_/prices"]);
+    await view.delete("tag:_N_T_/prices");
+
+    for (let round = 0; round < 10; round++)
+      await own.updateTags(
+        Array.from({ length: 1_000 }, (_, index) => `${round}:${index}`),
+        { expire: 60 },
+      );
+
+    expect(await view.sortedSet("revalidated").size()).toBe(10_000);
+    expect(await own.get("a", ["_N_T_/prices"])).toBeUndefined();
+  }, 120_000);
+
   test("obeys a record without a floor, as release 0.2.0 writes it", async () => {
     await handler.set("released", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 2000 }));
 
@@ -222,8 +258,18 @@ describe("pageCacheHandler", () => {
     ["all as stale without keepStaticPages", 60_000, {}, [true, true, true]],
   ])("serves prerendered pages %s", async (prefix, afterMs, options, expected) => {
     await cache.set(`${prefix}since`, Date.now() + afterMs);
+    await cache.sortedSet(`${prefix}revalidated`).add("start", Date.now() + afterMs);
 
     expect(await staleOf(handlerOfBuild(cache, undefined, { prefix, ...options }))).toEqual(expected);
+  });
+
+  test("serves prerendered pages as stale when an older cache has lost its index of revalidations", async () => {
+    await cache.set("no-index:since", Date.now() - 60_000);
+    const handler = handlerOfBuild(cache, undefined, { prefix: "no-index:", keepStaticPages: true });
+    await expect.poll(() => cache.delete("no-index:revalidated")).toBe(true);
+    await new Promise((resolve) => setTimeout(resolve, 20));
+
+    expect(await staleOf(handler)).toEqual([false, true, true]);
   });
 
   async function handlerOfYoungCache(_requestHeaders) {
@@ -405,6 +451,7 @@ describe("pageCacheHandler", () => {
     const expected = {
       ...{ ...records, "next:page:1:/static": 30, "next:since": Number.POSITIVE_INFINITY },
       ...{ "next:built-tag:of an old build": 0, "next:replaced:/before this build": 0 },
+      ...{ "next:revalidated": Number.POSITIVE_INFINITY, "next:tag:news": 7 },
     };
     expect(await daysLeft()).toEqual(expected);
 
