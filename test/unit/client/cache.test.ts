@@ -1073,6 +1073,18 @@ describe("connect", () => {
     expect(error.message).toContain("not part of a ring yet");
   });
 
+  test("connect waits past its timeout for a node that answers and is still starting", async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    cluster.hasRing = false;
+
+    const connecting = connect(cluster.url, { connectTimeout: 2_000 });
+    await new Promise((resolve) => setTimeout(resolve, 2_100));
+    cluster.hasRing = true;
+    cluster.nodes[0]!.pushTopology();
+
+    await expect(connecting.then((cache) => cache.close())).resolves.toBeUndefined();
+  });
+
   test("connect rejects, and does not throw, for bad options", async () => {
     expect((await failureOf(connect("http://x"))).code).toBe("ERR_INVALID_OPTION");
     expect((await failureOf(connect("a", { timout: 1 } as never))).code).toBe("ERR_INVALID_OPTION");
