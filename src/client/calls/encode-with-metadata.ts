@@ -38,7 +38,7 @@ export function encodeKept(
   { hashes, bytesMax, useRecords }: Encoding,
   origin = NOT_LOADED,
 ): EncodedValue & { readonly ttlMs: number } {
-  const { ttlMs, staleMs, isPinned, isEvictedLast } = keep;
+  const { ttlMs, staleMs, isPinned, isEvictedLast = false } = keep;
   const tags = storedTags(keep);
   checkTagCount(tags);
   const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax, useRecords);

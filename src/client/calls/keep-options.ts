@@ -47,7 +47,7 @@ export const NO_KEEP: KeepPlan = Object.freeze({
   namespace: "",
   outerTags: NO_TAGS,
   isPinned: false,
-  isEvictedLast: false,
+  isEvictedLast: undefined,
 });
 
 /** Validates one tag or a list of tags. @throws {CacheError} ERR_INVALID_ARGUMENT naming the index */

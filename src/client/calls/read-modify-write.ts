@@ -100,6 +100,6 @@ function changedAttributes(held: Attributes, { change, given, keep }: KeepingSet
     staleMs: given.staleFor === undefined ? held.staleMs || keep.staleMs : keep.staleMs,
     tags,
     isPinned: given.pinned ?? (held.isPinned || keep.isPinned),
-    isEvictedLast: given.evictLast ?? (held.isEvictedLast || keep.isEvictedLast),
+    isEvictedLast: given.evictLast ?? (held.isEvictedLast || keep.isEvictedLast === true),
   };
 }

@@ -59,7 +59,8 @@ export interface KeepPlan {
   /** The tags by which the views and namespaces around it remove its entries, in their stored form. */
   readonly outerTags: readonly string[];
   readonly isPinned: boolean;
-  readonly isEvictedLast: boolean;
+  /** `undefined` leaves it to the call: counters and short `ifAbsent` values are evicted last. */
+  readonly isEvictedLast: boolean | undefined;
 }
 
 export interface NearOptions {

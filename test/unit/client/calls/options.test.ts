@@ -47,7 +47,7 @@ describe("resolveClientOptions", () => {
         staleMs: 0,
         tags: [],
         isPinned: false,
-        isEvictedLast: false,
+
         namespace: "",
         outerTags: [],
       },

@@ -1,0 +1,83 @@
+// Which entries of the SDK and the Redis port are evicted last, and what a flood of new keys does to them.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type Cache, connect } from "../../../../src/index.ts";
+import { RawRedis } from "../../../support/raw-redis.ts";
+import { PATIENT_NODE, start, startThree, stopNodes } from "../../../support/redis-nodes.ts";
+
+let cache: Cache;
+let redis: RawRedis;
+let keyCount = 0;
+
+beforeAll(async () => {
+  const nodes = await startThree({ ...PATIENT_NODE, memory: "4mb" });
+  // This node has no copy of some keys, and forwards their commands.
+  const fourth = await start({ ...PATIENT_NODE, memory: "4mb", join: new URL(nodes[0]!.url).host });
+  cache = await connect(nodes[0]!.url, { timeout: 60_000 });
+  redis = await RawRedis.open(fourth.redisAddress!);
+});
+
+afterAll(async () => {
+  redis.close();
+  await cache.close();
+  await stopNodes();
+});
+
+const newKeys = (count: number): string[] => Array.from({ length: count }, () => `key:${keyCount++}`);
+
+type Write = (key: string) => Promise<unknown>;
+
+const commands =
+  (...lines: string[]): Write =>
+  (key) =>
+    Promise.all(lines.map((line) => redis.ask(line.replace("KEY", key))));
+
+test.each<[string, boolean, Write]>([
+  ["increment", true, (key) => cache.increment(key)],
+  ["increment in a transaction", true, (key) => cache.transaction((tx) => tx.increment(key))],
+  ["increment with evictLast: false", false, (key) => cache.increment(key, 1, { evictLast: false })],
+  ["increment in a view without it", false, (key) => cache.view("", { evictLast: false }).increment(key)],
+  ["set with ifAbsent", true, (key) => cache.set(key, "x".repeat(256), { ifAbsent: true, tags: ["t"] })],
+  ["set of a long value with ifAbsent", false, (key) => cache.set(key, "x".repeat(257), { ifAbsent: true })],
+  ["set with evictLast: false", false, (key) => cache.set(key, 1, { ifAbsent: true, evictLast: false })],
+  ["set", false, (key) => cache.set(key, 1)],
+  ["INCR", true, commands("incr KEY")],
+  ["DECRBY in MULTI", true, commands("multi", "decrby KEY 2", "expire KEY 900", "exec")],
+  ["INCRBY past 2^53", true, commands("incrby KEY 9007199254740993")],
+  ["INCRBYFLOAT", true, commands("incrbyfloat KEY 0.5")],
+  ["SADD", true, commands("sadd KEY a")],
+  ["HSET", false, commands("hset KEY a 1")],
+  ["HSET in MULTI", false, commands("multi", "hset KEY a 1", "expire KEY 900", "exec")],
+  ["HSET in a script", false, commands("eval return(redis.call('hset',KEYS[1],'a',1)) 1 KEY")],
+])("%s creates an entry whose evictLast is %s", async (_, isMarked, write) => {
+  for (const key of newKeys(8)) {
+    await write(key);
+
+    expect((await cache.getEntry(key))!.evictLast ?? false).toBe(isMarked);
+  }
+});
+
+test("INCR refuses a fraction at every node", async () => {
+  for (const key of newKeys(8)) {
+    await cache.increment(key, 0.5);
+
+    expect(await redis.ask(`incr ${key}`)).toMatch(/^-ERR value is not an integer/);
+  }
+});
+
+const VALUE = "x".repeat(3_000);
+
+test.each<[string, Write]>([
+  ["set with evictLast", (key) => cache.set(key, VALUE, { evictLast: true })],
+  ["getOrSet", (key) => cache.getOrSet(key, () => VALUE)],
+  ["SADD and EXPIRE", commands(`sadd KEY ${VALUE}`, "expire KEY 900")],
+])("a flood of %s pushes out no entry in use", async (_, write) => {
+  await cache.clear();
+  const used = newKeys(200);
+  await Promise.all(used.map((key, index) => cache.set(key, VALUE, { evictLast: index % 2 === 0 })));
+  for (let round = 0; round < 3; round++) await cache.getMany(used);
+
+  for (let round = 0; round < 150; round++) await Promise.all(newKeys(50).map(write));
+
+  expect((await cache.getMany(used)).filter((value) => value === undefined).length).toBe(0);
+});
