@@ -14,8 +14,8 @@ export interface LocalCache extends Pick<Greeting, "address" | "secret" | "envir
 }
 
 /**
- * Resolves to the caches in the working directory that answer in time: that of this process's NODE_ENV, or all
- * if it has none.
+ * Resolves to the caches in the working directory that answer in time: that of this process's NODE_ENV, or
+ * all if it has none.
  *
  * @throws {CacheError} ERR_INVALID_OPTION if it has none, and only one of several caches answers
  */

@@ -17,7 +17,7 @@ const TEST_VARIABLES = [
 /** Jest defines this in the global object of each test file. */
 const JEST_GLOBAL = Symbol.for("jest-native-promise");
 
-/** What is read of `process`. It is passed as an argument, because bundlers replace the variable's full name. */
+/** What is read of `process`. It is an argument, because bundlers replace NODE_ENV on the global one. */
 export type ProcessFacts = Pick<NodeJS.Process, "argv" | "env" | "cwd"> & {
   readonly execArgv?: readonly string[];
 };

@@ -1,8 +1,8 @@
 // Decides which processes a local cache serves, and refuses one that could mean another cache of the machine.
 //
 // Processes in another folder, with another temp folder or of another user cannot reach each other's host. So
-// while a host has users, it listens on machine-wide sockets that are named after what it serves. A host takes
-// its own name before it looks for a rival's, so of two that start together at least one finds the other.
+// while a host has users, it listens on machine-wide sockets that are named after what it serves. A host
+// takes its names before it looks for a rival's, so of two that start together at least one finds the other.
 
 import { isDeployed } from "../channel/environments.ts";
 import type { ErrorReport, HostPlan } from "../channel/host-messages.ts";
@@ -91,7 +91,7 @@ export class CacheClaim {
   }
 }
 
-/** The name that only one cache may have, a name for all of its kind, and the kinds that it could be meant for. */
+/** Returns a name that only one cache may hold, one that similar caches share, and those of its rivals. */
 function namesOf(
   { application, packageName }: HostPlan,
   environment: string,

@@ -1,5 +1,5 @@
-// Finds the local caches of 0.11.0 that `cache-claim.ts` would miss, because they claim no name. It sees those
-// with this temp folder, and in other folders only on Linux. Delete this file when 0.11.0 is refused.
+// Finds the local caches of 0.11.0 that `cache-claim.ts` would miss, because they claim no name. It sees
+// those with this temp folder, and in other folders only on Linux. Delete this file when 0.11.0 is refused.
 
 import { isAbsolute } from "node:path";
 import { isDeployed, topicsOf } from "../channel/environments.ts";
