@@ -77,8 +77,8 @@ export class RingholdStore extends Store {
     this.#writer = new SessionWriter(this.#sessions, this.#origins, this.#lifetimes);
   }
 
-  // `None` adds nothing for a caller. But TypeScript reads it as `any` when it checks an override, so a subclass
-  // can use the signatures of express-session, which require a callback and return nothing.
+  // `None` adds nothing for a caller. But TypeScript reads it as `any` when it checks an override, so a
+  // subclass can use the signatures of express-session, which require a callback and return nothing.
 
   get<None extends never>(id: string, done?: None): Promise<SessionData | null> | None;
   get(id: string, done?: Done<SessionData | null>): void;

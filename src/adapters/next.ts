@@ -72,7 +72,7 @@ type StoredEntry = Omit<ComponentEntry, "value"> & { readonly value: Uint8Array<
  *
  * @example
  * ```ts
- * export default componentCacheHandler(createCache());
+ * export default componentCacheHandler(createCache(), { prefix: "next:" });
  * ```
  */
 export function componentCacheHandler(
@@ -157,7 +157,7 @@ interface WriteContext {
  *
  * @example
  * ```ts
- * export default pageCacheHandler(createCache());
+ * export default pageCacheHandler(createCache(), { prefix: "next:" });
  * ```
  */
 export function pageCacheHandler(

@@ -264,7 +264,7 @@ type StoreBase = new (
  * ```ts
  * import * as flexible from "rate-limiter-flexible";
  * const RateLimiterRinghold = flexibleLimiter(flexible);
- * const limiter = new RateLimiterRinghold({ storeClient: cache, keyPrefix: "login", points: 5, duration: 1 });
+ * const login = new RateLimiterRinghold({ storeClient: cache, keyPrefix: "login", points: 5, duration: 1 });
  * ```
  */
 export function flexibleLimiter<Options extends { readonly storeClient: unknown }, Limiter>(

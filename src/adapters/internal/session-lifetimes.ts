@@ -1,12 +1,11 @@
 // Computes a session's TTL, and whether it is worth renewing. Session libraries ask for that after every
 // request, and a renewal is a Paxos round. But each request begins with a read, which tells when the session
-// expires. A renewal adds a margin, so that the session does not end before its cookie when later ones are skipped.
+// expires. A renewal adds a margin, so that skipping later ones does not end a session before its cookie.
 
 import type { SessionData } from "express-session";
 import { invalidOption } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/units.ts";
 import type { Ttl } from "../../index.ts";
-import type { RingholdStoreOptions } from "../express-session.ts";
 import { libraryTtl, SECONDS } from "./ttl.ts";
 
 const DAY_SECONDS = 86_400;
@@ -17,6 +16,13 @@ const DEFAULT_MS_MAX = 60_000;
 /** Limits `touchAfter`: with an interval above its lifetime, a session in use would expire. */
 const SHARE_MAX = 0.5;
 
+interface LifetimeOptions {
+  readonly ttl?: Ttl | ((session: SessionData) => number) | undefined;
+  readonly touchAfter?: Ttl | undefined;
+  readonly disableTouch?: boolean | undefined;
+  readonly disableTTL?: boolean | undefined;
+}
+
 export class SessionLifetimes {
   readonly #ttl: number | ((session: SessionData) => number);
   readonly #intervalMs: number;
@@ -24,7 +30,7 @@ export class SessionLifetimes {
   readonly #isRenewed: boolean;
 
   /** @throws {CacheError} ERR_INVALID_OPTION */
-  constructor({ ttl, touchAfter, disableTouch, disableTTL }: RingholdStoreOptions) {
+  constructor({ ttl, touchAfter, disableTouch, disableTTL }: LifetimeOptions) {
     this.#ttl = typeof ttl === "function" ? ttl : resolveTtl(ttl);
     if (disableTTL) this.#ttl = () => Number.POSITIVE_INFINITY;
     this.#isRenewed = !(disableTouch || disableTTL);

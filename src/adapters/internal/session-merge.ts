@@ -1,12 +1,12 @@
 // Three-way merge of a session's JSON: applies what one request changed to what others have stored meanwhile.
 //
 // 1. A field that the request left alone keeps its stored value.
-// 2. Objects are merged field by field. Anything else, including an array, is one value, and the later save wins.
+// 2. Objects are merged field by field. Anything else, even an array, is one value: the later save wins.
 // 3. A change does not bring back what another request removed, because that may have been a logout.
 
 import type { SessionData } from "express-session";
 
-/** Cookies expire on whole seconds. express-session recomputes `originalMaxAge` from the clock, so it drifts. */
+/** Cookies expire on whole seconds. `originalMaxAge` drifts by less, as express-session recomputes it. */
 const COOKIE_RESOLUTION_MS = 1_000;
 
 interface Versions<T> {

@@ -1,7 +1,7 @@
-// Remembers what each session object held when it was loaded, so that a save can tell what its request changed.
+// Remembers what each session object held when it was loaded, so that a save can tell what has changed.
 //
-// Both libraries copy what the store returns into an object of their own, with `for...in`, and @fastify/session
-// does not show the store that step. So a loaded session inherits a marker, which the copy takes along.
+// Both libraries copy what the store returns into an object of their own, with `for...in`, and Fastify does
+// not show the store that step. So a loaded session inherits a marker, which the copy takes along.
 
 import type { SessionData } from "express-session";
 import type { CacheEntry } from "../../index.ts";

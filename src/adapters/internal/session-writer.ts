@@ -1,5 +1,5 @@
-// Saves the changes of each request to its session, by compare-and-set. Saves of one session that arrive during
-// a write form one batch. Otherwise n parallel requests of one browser would need n rounds each.
+// Saves the changes of each request to its session, by compare-and-set. Saves of one session that arrive
+// during a write form one batch. Otherwise n parallel requests of one browser would need n rounds each.
 
 import type { SessionData } from "express-session";
 import { type CacheEntry, CacheError } from "../../index.ts";
