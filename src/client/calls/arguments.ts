@@ -82,9 +82,9 @@ export interface KeepOptions {
    */
   readonly pinned?: boolean | undefined;
   /**
-   * For data that cannot be loaded again: a full node evicts other entries first, until such entries take
-   * three quarters of what it may evict. Unlike `pinned`, it has no quota and never fails a write.
-   * @default false
+   * For data that cannot be loaded again: a full node evicts other entries first. Unlike `pinned`, it has no
+   * quota and never fails a write.
+   * @default false, but true for a value of up to 256 bytes that is set with `ifAbsent`
    */
   readonly evictLast?: boolean | undefined;
   /**
@@ -132,7 +132,7 @@ export interface CompareAndSetOptions extends Omit<SetOptions, "ifAbsent" | "ifV
 export interface IncrementOptions extends WriteOptions {
   /** Exempts the counter from eviction. `false` does not unpin a pinned counter. @default false */
   readonly pinned?: boolean | undefined;
-  /** As for `set`, if this call creates the entry. @default false */
+  /** As for `set`, if this call creates the entry. @default true */
   readonly evictLast?: boolean | undefined;
   /** Time to live, if this call creates the entry. @default no expiry */
   readonly ttl?: Ttl | undefined;
