@@ -1,12 +1,12 @@
 // Which entries of the SDK and the Redis port are evicted last, and what a flood of new keys does to them.
 
+import { Redis } from "ioredis6";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cache, connect } from "../../../../src/index.ts";
-import { RawRedis } from "../../../support/raw-redis.ts";
 import { PATIENT_NODE, start, startThree, stopNodes } from "../../../support/redis-nodes.ts";
 
 let cache: Cache;
-let redis: RawRedis;
+let redis: Redis;
 let keyCount = 0;
 
 beforeAll(async () => {
@@ -14,11 +14,11 @@ beforeAll(async () => {
   // This node has no copy of some keys, and forwards their commands.
   const fourth = await start({ ...PATIENT_NODE, memory: "4mb", join: new URL(nodes[0]!.url).host });
   cache = await connect(nodes[0]!.url, { timeout: 60_000 });
-  redis = await RawRedis.open(fourth.redisAddress!);
+  redis = new Redis(`redis://${fourth.redisAddress}`);
 });
 
 afterAll(async () => {
-  redis.close();
+  redis.disconnect();
   await cache.close();
   await stopNodes();
 });
@@ -30,7 +30,7 @@ type Write = (key: string) => Promise<unknown>;
 const commands =
   (...lines: string[]): Write =>
   (key) =>
-    Promise.all(lines.map((line) => redis.ask(line.replace("KEY", key))));
+    Promise.all(lines.map((line) => redis.call(...(line.replace("KEY", key).split(" ") as [string]))));
 
 test.each<[string, boolean, Write]>([
   ["increment", true, (key) => cache.increment(key)],
@@ -61,7 +61,7 @@ test("INCR refuses a fraction at every node", async () => {
   for (const key of newKeys(8)) {
     await cache.increment(key, 0.5);
 
-    expect(await redis.ask(`incr ${key}`)).toMatch(/^-ERR value is not an integer/);
+    await expect(redis.incr(key)).rejects.toThrow("not an integer");
   }
 });
 
