@@ -4,6 +4,8 @@ import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
 
+const POSTGRES_NAME = `select row(pg_postmaster_start_time(), current_database(), current_schemas(true),
+  current_user, session_user, current_setting('TimeZone'), txid_current_if_assigned())::text as name`;
 /**
  * A view or function can hide a table with row security, or a setting such as `app.tenant`, which no catalog
  * lists. Objects that did not come with the server have an `oid` from 16384, and languages 12 and 13 are C.
@@ -13,9 +15,7 @@ const POSTGRES = `with named as (
     from pg_class where relname = any($1::text::name[])
   union all select null, true, pronamespace, pg_function_is_visible(oid)
     from pg_proc where proname = any($1::text::name[]) and oid >= 16384 and prolang > 13)
-select row(pg_postmaster_start_time(), current_database(), current_schemas(true), current_user, session_user,
-    current_setting('TimeZone'), txid_current_if_assigned())::text as name,
-  case when pg_is_in_recovery() then 'replica'
+  ${POSTGRES_NAME}, case when pg_is_in_recovery() then 'replica'
     when pg_my_temp_schema() <> 0 or current_user <> session_user
       or (select source from pg_settings where name = 'search_path') = 'session' then 'session'
     when 'current_setting' = any($1::text::name[]) or exists (select from named
@@ -58,8 +58,8 @@ export interface Client {
 }
 
 export interface Driver {
-  /** `words` are the names that a query contains. */
-  ask(client: Client, words: readonly string[]): Promise<Answer>;
+  /** `words` are those of a query. Without them, only the name is needed. */
+  ask(client: Client, words?: readonly string[]): Promise<Answer>;
   /** Keeps the rows where Drizzle looks for them, and drops the driver's parsers and column definitions. */
   rowsOf(result: never): unknown;
 }
@@ -69,12 +69,11 @@ const PRIVATE_NAMES = new WeakMap<Client, string>();
 /** By the `entityKind` of Drizzle's session. */
 export const DRIVERS: Readonly<Record<string, Driver>> = {
   NodePgSession: {
-    ask: async (client, words) =>
-      (await client.query<{ rows: [Answer] }>(POSTGRES, [arrayLiteral(words)])).rows[0],
+    ask: async (client, words) => (await client.query<{ rows: [Answer] }>(...postgresQuery(words))).rows[0],
     rowsOf: ({ rows }: { rows: unknown }) => ({ rows }),
   },
   PostgresJsSession: {
-    ask: async (client, words) => (await client.unsafe(POSTGRES, [arrayLiteral(words)]))[0]!,
+    ask: async (client, words) => (await client.unsafe(...postgresQuery(words)))[0]!,
     rowsOf: (rows: unknown[]) => [...rows],
   },
   MySql2Session: { ask: askMySql, rowsOf: ([rows]: unknown[]) => [rows] },
@@ -88,11 +87,11 @@ export function isPool(client: Client): boolean {
   return size !== 1 && client.release === undefined && !(client.pool ?? client).listenerCount?.("acquire");
 }
 
-function arrayLiteral(words: readonly string[]): string {
-  return `{${words.map((word) => JSON.stringify(word)).join()}}`;
+function postgresQuery(words?: readonly string[]): [text: string, values: string[]] {
+  return words ? [POSTGRES, [`{${words.map((word) => JSON.stringify(word)).join()}}`]] : [POSTGRES_NAME, []];
 }
 
-async function askMySql(client: Client, words: readonly string[]): Promise<Answer> {
+async function askMySql(client: Client, words: readonly string[] = [""]): Promise<Answer> {
   const query = { sql: MYSQL, namedPlaceholders: true, rowsAsArray: true, nestTables: false };
   const [[[name, doubt]]] = await client.query<[[[string, Answer["doubt"] & {}]]]>(query, { words });
   const { host, port, socketPath }: Client["config"] & {} =

@@ -131,7 +131,9 @@ class Connection {
     const { poolName, doubt, refused } = factsOf(client);
     if (doubt !== undefined) return this.#queries.explain(doubt) ?? run();
     if (refused.has(sql)) return run();
-    const name = (isPool(client) ? poolName : undefined) ?? (await this.#nameOf(client, driver, "select"));
+    const name = await (isPool(client)
+      ? (poolName ?? this.#nameOf(client, driver, sql))
+      : this.#nameOf(client, driver));
     if (name === undefined) return run();
     const storable = async (result: unknown): Promise<unknown> => {
       const isSame = (await this.#nameOf(client, driver, sql)) === name;
@@ -141,9 +143,9 @@ class Connection {
   }
 
   /** Asks the connection. Returns `undefined` if the query must not be cached. */
-  async #nameOf(client: Client, driver: Driver, sql: string): Promise<string | undefined> {
+  async #nameOf(client: Client, driver: Driver, sql = ""): Promise<string | undefined> {
     const facts = factsOf(client);
-    const answer = await driver.ask(client, wordsOf(sql)).catch(this.#queries.reportMiss);
+    const answer = await driver.ask(client, sql ? wordsOf(sql) : undefined).catch(this.#queries.reportMiss);
     if (answer?.doubt !== "query") facts.doubt ??= answer?.doubt ?? undefined;
     else if (facts.refused.size < REFUSED_MAX) facts.refused.add(sql);
     const doubt = facts.doubt ?? answer?.doubt;
