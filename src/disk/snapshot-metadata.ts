@@ -2,6 +2,7 @@
 // Unknown fields are ignored.
 
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
+import { TRANSIT_ROLES, type Transit } from "../core/ring/ring-steps.ts";
 import type { FormerMember } from "../core/shared/warm-start.ts";
 import type { InvalidationRules } from "../core/store/invalidation-table.ts";
 import { checkFormat, isCount } from "./snapshot-format.ts";
@@ -36,13 +37,25 @@ export function parseHead(raw: unknown): SnapshotHead {
 }
 
 function parseMember(raw: unknown): FormerMember {
-  const { id, address, zone, weight, generation, configuredZone } = objectOf(raw);
-  checkFormat(typeof id === "string" && isMemberId(id) && typeof address === "string");
-  checkFormat(typeof zone === "string" && isZone(zone) && isCount(weight) && isCount(generation));
-  checkFormat(weight >= 1 && weight <= 64);
-  if (configuredZone === undefined) return { id, address, zone, weight, generation };
+  const { id, address, generation, configuredZone, transit } = objectOf(raw);
+  checkFormat(typeof id === "string" && isMemberId(id) && typeof address === "string" && isCount(generation));
+  const place = { ...parsePlace(raw), ...(transit !== undefined && { transit: parseTransit(transit) }) };
+  if (configuredZone === undefined) return { id, address, ...place, generation };
   checkFormat(typeof configuredZone === "string" && isZone(configuredZone));
-  return { id, address, zone, weight, generation, configuredZone };
+  return { id, address, ...place, generation, configuredZone };
+}
+
+function parsePlace(raw: unknown): Pick<FormerMember, "zone" | "weight"> {
+  const { zone, weight } = objectOf(raw);
+  checkFormat(typeof zone === "string" && isZone(zone) && isCount(weight) && weight >= 1 && weight <= 64);
+  return { zone, weight };
+}
+
+function parseTransit(raw: unknown): Transit {
+  const { step, role: name } = objectOf(raw);
+  const role = TRANSIT_ROLES.find((each) => each === name);
+  checkFormat(isCount(step) && step > 0 && role !== undefined);
+  return { step, role, ...parsePlace(raw) };
 }
 
 /** @throws {DamagedSnapshot} when an invalidation rule is malformed */

@@ -103,7 +103,7 @@ export class NodeComponents {
   readonly #largeSlots: LargeSlotMonitor | undefined;
   readonly #layout: LayoutMonitor;
   readonly #duplicates = new DuplicateNames();
-  readonly #enacted = new EnactedChangeMonitor(() => this.#core.view.ring?.members.map(({ id }) => id) ?? []);
+  readonly #enacted = new EnactedChangeMonitor(() => this.#core.view.ring);
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 

@@ -47,6 +47,7 @@ import type {
   ValueFormat,
   WriteMode,
 } from "../core/messages/values.ts";
+import type { Transit } from "../core/ring/ring-steps.ts";
 import { plainEntry } from "../core/store/entry.ts";
 import type { PackedEntry } from "../core/store/packed-entry.ts";
 import { RecordReader } from "../core/store/packed-records.ts";
@@ -58,6 +59,7 @@ import {
   check,
   count,
   type Field,
+  type Fields,
   finite,
   integer,
   key,
@@ -359,10 +361,34 @@ export const weight = integer(1, 64);
 export const replicas = integer(1, 7);
 
 const placedMember = { id: memberId, address, zone: shortName, weight };
-export const topologyMember = struct<TopologyMember>({ ...placedMember, liveness, ringState });
+const role = oneOf<Transit["role"]>({ entering: 0, moving: 1, leaving: 2, dead: 3 });
+const transit = struct<Transit>({ step: positive, role, zone: shortName, weight });
+
+/** A struct that is followed by a transit, if the member has one. */
+function withTransit<T extends object>(fields: Fields<T>): Field<T & Pick<MemberRecord, "transit">> {
+  const [own, length] = [struct(fields), Object.keys(fields).length];
+  return {
+    pack: (value) =>
+      (own.pack(value) as unknown[]).concat(value.transit ? [transit.pack(value.transit)] : []),
+    parse(raw) {
+      const [value, added] = [own.parse(raw), (raw as unknown[])[length] ?? null];
+      return Object.assign(value, { transit: added === null ? undefined : transit.parse(added) });
+    },
+    weigh(value, cost) {
+      own.weigh?.(value, cost);
+      if (value.transit !== undefined) transit.weigh?.(value.transit, cost);
+    },
+  };
+}
+
+export const topologyMember = withTransit<Omit<TopologyMember, "transit">>({
+  ...placedMember,
+  liveness,
+  ringState,
+});
 
 const place = struct<Place>({ seq: positive, zone: shortName, weight });
-const settledRecord = struct<Omit<MemberRecord, "placeSeq" | "wanted">>({
+const settledRecord = struct<Omit<MemberRecord, "placeSeq" | "wanted" | "transit">>({
   ...placedMember,
   generation: positive,
   incarnation: count,
@@ -372,7 +398,7 @@ const settledRecord = struct<Omit<MemberRecord, "placeSeq" | "wanted">>({
   settledRingId: ringIdOrNone,
   preparedRingId: ringIdOrNone,
 });
-const placeChange = struct<Pick<MemberRecord, "placeSeq" | "wanted">>({
+const placeChange = withTransit<Pick<MemberRecord, "placeSeq" | "wanted">>({
   placeSeq: count,
   wanted: optional(place),
 });
@@ -384,7 +410,7 @@ const placeChange = struct<Pick<MemberRecord, "placeSeq" | "wanted">>({
 export const memberRecord: Field<MemberRecord> = {
   pack(record) {
     const packed = settledRecord.pack(record) as readonly unknown[];
-    const hasMoved = record.placeSeq > 0 || record.wanted !== undefined;
+    const hasMoved = record.placeSeq > 0 || record.wanted !== undefined || record.transit !== undefined;
     return hasMoved ? [...packed, placeChange.pack(record)] : packed;
   },
   parse(raw) {
@@ -398,7 +424,7 @@ export const memberRecord: Field<MemberRecord> = {
   },
 };
 const RECORD_FIELDS = 11;
-const NOT_MOVED = { placeSeq: 0, wanted: undefined };
+const NOT_MOVED = { placeSeq: 0, wanted: undefined, transit: undefined };
 
 export const updates = list(struct<Update>({ record: memberRecord, accuser: memberIdOrNone }), MEMBERS_MAX);
 export const departedBoot = struct<DepartedBoot>({

@@ -39,6 +39,8 @@ export class MovedSlotCleanup {
     const { cluster, copyScheduler, slots, snapshotHandoff, store } = this.#parts;
     if (this.#cursor >= SLOT_COUNT || cluster.own.ringState === "joining") return;
     if (cluster.ring === undefined || !cluster.isSettled || !snapshotHandoff.isDone) return;
+    // During steps, a client of the previous release may still count keys by the first ring.
+    if (cluster.ring.ends !== undefined) return;
     const end = Math.min(SLOT_COUNT, this.#cursor + DROPS_PER_ROUND);
     for (; this.#cursor < end; this.#cursor++) {
       const slot = this.#cursor as Slot;

@@ -79,7 +79,7 @@ export class RingLifecycle {
 
   /** Moves this node to its next ring state. The live member with the lowest ID also commits changes. */
   advance(now: Now): void {
-    const { cluster, copyScheduler, outbox } = this.#parts;
+    const { cluster, copyScheduler, outbox, slots } = this.#parts;
     this.#maybeTakeMachineZone(now);
     const { viewVersion } = cluster;
     const { preCopiedRingId } = copyScheduler;
@@ -91,7 +91,10 @@ export class RingLifecycle {
       self: cluster.own,
       ringId: cluster.ringId,
       plan: cluster.plan,
-      plannedRingId: cluster.plannedRingId,
+      plannedRingId: cluster.targetRingId,
+      // A cluster that is still being started has no writes to wait for.
+      ringAgeMs: slots.hasWritten ? now.monoMs - slots.adoptedMs : Number.POSITIVE_INFINITY,
+      outdated: cluster.outdated,
       isFilled: this.#isFilled(),
     };
     const next = ownNextState(view);
@@ -159,11 +162,11 @@ export class RingLifecycle {
   /** Starts or ends this node's probation as needed, and returns whether it is running. */
   #reviewProbation({ monoMs }: Now): boolean {
     const { cluster, copied, copyScheduler, probation } = this.#parts;
-    const { ringState } = cluster.own;
-    if (ringState !== "joining" && ringState !== "warming") probation.end();
+    const { ringState, transit } = cluster.own;
+    if (ringState !== "joining" && ringState !== "warming" && transit?.role !== "entering") probation.end();
     if (ringState !== "joining") return false;
     if (isReturning(cluster.membership.formerRecord, cluster.ringMemberIds().length)) probation.end();
-    if (cluster.plan?.isHeld === true && copyScheduler.preCopiedRingId === cluster.plannedRingId) {
+    if (cluster.plan?.isHeld === true && copyScheduler.preCopiedRingId === cluster.targetRingId) {
       // A cluster without entries is still being started, and has nothing to protect.
       if (copied.entriesTotal === 0) probation.end();
       else probation.preCopied(monoMs);
@@ -194,7 +197,7 @@ export class RingLifecycle {
     }
     const preCopy = ringState === "joining" ? copyScheduler.preCopyProgress : undefined;
     const isInFlight = preCopy !== undefined && preCopy.slotsDone < preCopy.slotsTotal;
-    const progress = `${cluster.plannedRingId} ${preCopy?.slotsDone} ${copied.entriesTotal}`;
+    const progress = `${cluster.targetRingId} ${preCopy?.slotsDone} ${copied.entriesTotal}`;
     const next = this.#joinPatience.nextAction(isInFlight ? progress : undefined, now.monoMs);
     if (next === "withdraw") this.#enter("left", now);
     else if (next === "return" && !this.#isLeaving) cluster.startOver(now);

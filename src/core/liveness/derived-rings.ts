@@ -5,9 +5,10 @@ import type { Hashes } from "../../base/hashing/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { isInRing, type MemberRecord } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
-import type { RingPlan } from "../rebalance/ring-change.ts";
+import { withNextStep } from "../rebalance/next-step.ts";
+import { planOf, type RingPlan } from "../rebalance/ring-change.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
-import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters } from "../ring/ring.ts";
+import { RING_MEMBERS_MAX, Ring, ringParameters } from "../ring/ring.ts";
 
 const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);
 
@@ -24,6 +25,8 @@ export class DerivedRings {
   /** The ID of the ring before `previous`. */
   olderId: RingId | undefined;
   plan: RingPlan | undefined;
+  /** The plan's ring, for which members pre-copy, and the next ring: that one, or a step towards it. */
+  target: Ring | undefined;
   planned: Ring | undefined;
   /** Set by {@link resumeJoin}, until the next ring. */
   #ringBeforeJoin: Ring | undefined;
@@ -44,10 +47,16 @@ export class DerivedRings {
     return ring;
   }
 
-  /** Replaces the pending change, and builds the ring that it will produce. */
-  setPlan(plan: RingPlan | undefined): void {
-    this.plan = plan;
-    this.planned = plan === undefined ? undefined : this.#ringOf(plan.members);
+  /** Plans the change that the records call for, and builds the rings that it will produce. */
+  replan(records: readonly MemberRecord[], outdated: readonly MemberId[]): void {
+    const from = this.current;
+    const plan = from && planOf(records, from.replicas, from.id, outdated.length > 0);
+    const to = plan && this.#ringOf(plan.members);
+    // An outdated node that appears during steps waits outside the ring.
+    const mayStep = from?.ends !== undefined || outdated.length === 0;
+    this.plan = from && plan && to && mayStep ? withNextStep(plan, { from, to, records }) : plan;
+    this.planned = this.plan?.step === undefined ? to : this.#ringOf(this.plan.step.members, to);
+    this.target = to;
     this.#newcomers = newcomersUnder(plan);
   }
 
@@ -66,7 +75,7 @@ export class DerivedRings {
 
   /** The members that pre-copy the slot for the planned ring. */
   newcomers(slot: Slot): readonly MemberId[] {
-    const planned = this.planned?.preferenceList(slot);
+    const planned = this.target?.preferenceList(slot);
     if (planned === undefined) return NO_MEMBERS;
     return this.#newcomers(planned, this.current?.preferenceList(slot) ?? NO_MEMBERS);
   }
@@ -76,14 +85,14 @@ export class DerivedRings {
   }
 
   /** Builds or reuses the ring of these members; `undefined` if there are none or more than the limit. */
-  #ringOf(records: readonly MemberRecord[]): Ring | undefined {
+  #ringOf(records: readonly MemberRecord[], target = this.target): Ring | undefined {
     if (records.length === 0 || records.length > RING_MEMBERS_MAX) return undefined;
-    const members: readonly RingMember[] = records.map(({ id, weight, zone }) => ({ id, weight, zone }));
     const { hashes, options } = this.#parts;
-    const parameters = ringParameters(options.replicas);
-    const id = computeRingId(members, parameters, hashes);
-    const known = [this.current, this.planned].find((ring) => ring?.id === id);
-    return known ?? Ring.build(members, parameters, hashes);
+    return Ring.build(records, ringParameters(options.replicas), hashes, [
+      this.current,
+      this.planned,
+      target,
+    ]);
   }
 }
 

@@ -104,18 +104,17 @@ export class GossipSender {
   /**
    * Queues urgent updates, and sends them to all live peers at once when there are at most 32.
    *
-   * @param leavers Members that have just left the ring, and must be told as well.
+   * @param leavers Given for a commit: the members that it has removed, which are told as well. A commit
+   * goes to any number of peers, because gossip would deliver it in parts, and each part makes a ring.
    */
-  tellAll(urgent: readonly Update[], step: Step, leavers: readonly Member[] = []): void {
+  tellAll(urgent: readonly Update[], step: Step, leavers?: readonly Member[]): void {
     const { self } = this.#table;
     const updates = urgent.filter(({ record }) => record.id !== self.id || this.#isAnnounced);
     for (const update of updates) this.spread(update);
     const livePeers = this.#table.livePeers();
-    const peers = livePeers.length > TELL_ALL_MAX ? leavers : [...livePeers, ...leavers];
-    for (let from = 0; from < updates.length; from += UPDATES_PER_MESSAGE_MAX) {
-      const some = updates.slice(from, from + UPDATES_PER_MESSAGE_MAX);
-      for (const { record } of peers) this.send(record, { kind: "gossip", updates: some }, step);
-    }
+    if (updates.length === 0 || (leavers === undefined && livePeers.length > TELL_ALL_MAX)) return;
+    for (const { record } of livePeers.concat(leavers ?? []))
+      this.send(record, { kind: "gossip", updates }, step);
   }
 
   /**

@@ -30,6 +30,7 @@ import {
   wantedPlace,
 } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
+import { compareTransit } from "../ring/ring-steps.ts";
 import type { Zoned } from "../shared/zone-placement-rule.ts";
 import { UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
 import { outRecord } from "./departed-members.ts";
@@ -306,10 +307,11 @@ export class GossipUpdateHandler {
     if (received.generation > self.generation) return;
     const isAccused = received.liveness !== "alive" && received.incarnation >= self.incarnation;
     if (isAccused || received.incarnation > self.incarnation) this.#refute(received.incarnation, step);
-    const { zone, weight, placeSeq, wanted } = mergeRecords(self, received);
-    if (placeSeq > 0 && (placeSeq !== self.placeSeq || zone !== self.zone || weight !== self.weight))
+    const { zone, weight, transit, placeSeq, wanted } = mergeRecords(self, received);
+    const isSamePlace = zone === self.zone && weight === self.weight && transit === self.transit;
+    if (placeSeq > 0 && (placeSeq !== self.placeSeq || !isSamePlace))
       this.change(
-        { ...this.#parts.table.self, zone, weight, placeSeq, wanted: self.wanted ?? wanted },
+        { ...this.#parts.table.self, zone, weight, transit, placeSeq, wanted: self.wanted ?? wanted },
         "",
         step,
       );
@@ -391,8 +393,8 @@ export class GossipUpdateHandler {
 export function placeAfterRestart(
   self: MemberRecord,
   received: MemberRecord,
-): Pick<MemberRecord, "zone" | "weight" | "placeSeq" | "wanted"> {
-  const { zone, weight } = received;
+): Pick<MemberRecord, "zone" | "weight" | "transit" | "placeSeq" | "wanted"> {
+  const { zone, weight, transit } = received;
   const asked = configuredPlace(received);
   const wanted = {
     seq: nextPlaceSeq(self),
@@ -400,10 +402,10 @@ export function placeAfterRestart(
     weight: self.weight === 1 ? asked.weight : self.weight,
   };
   const isWanted = (place: Zoned) => wanted.zone === place.zone && wanted.weight === place.weight;
-  if (isWanted(received)) return { zone, weight, placeSeq: self.placeSeq, wanted: undefined };
+  if (isWanted(received)) return { zone, weight, transit, placeSeq: self.placeSeq, wanted: undefined };
   // A member of a zone group stays in it.
   const isServed = isWanted(asked) && wantedPlace(received) === undefined;
-  return { zone, weight, placeSeq: isServed ? wanted.seq : self.placeSeq, wanted };
+  return { zone, weight, transit, placeSeq: isServed ? wanted.seq : self.placeSeq, wanted };
 }
 
 /** The member's weight in the ring; 0 if the member is not in the ring. */
@@ -411,11 +413,10 @@ function weightInRing(record: MemberRecord | undefined): number {
   return record !== undefined && isInRing(record.ringState) ? record.weight : 0;
 }
 
-/** Whether the member has entered or left the ring, or has another weight or zone in it. */
+/** Whether the member has entered or left the ring, or has another weight, zone or transit in it. */
 function isMoved(before: MemberRecord, after: MemberRecord): boolean {
-  return (
-    weightInRing(before) !== weightInRing(after) || (isInRing(after.ringState) && before.zone !== after.zone)
-  );
+  if (weightInRing(before) !== weightInRing(after)) return true;
+  return isInRing(after.ringState) && (before.zone !== after.zone || compareTransit(before, after) !== 0);
 }
 
 /** Whether `received` predates a restart, departure or eviction that `known` already shows. */

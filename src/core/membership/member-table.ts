@@ -288,6 +288,7 @@ function inOneShape(record: MemberRecord): MemberRecord {
     address: record.address,
     zone: record.zone,
     weight: record.weight,
+    transit: isOut(record.ringState) ? undefined : record.transit,
     placeSeq: record.placeSeq,
     wanted: record.wanted,
     generation: record.generation,

@@ -35,6 +35,7 @@ import {
 } from "../messages/members.ts";
 import type { PlaceRequest } from "../messages/requests.ts";
 import type { MembershipOptions } from "../options.ts";
+import type { Transit } from "../ring/ring-steps.ts";
 import type { FormerMember } from "../shared/warm-start.ts";
 import type { DiscoveryResult, Effect, NodeIdentity, Now } from "../state-machine.ts";
 import { DiscoveryRunner } from "./discovery-runner.ts";
@@ -96,6 +97,8 @@ export interface MemberChange {
   readonly ringState: RingState;
   /** The member's new zone and weight. @default unchanged */
   readonly place?: Place;
+  /** Replaces the member's transit, together with `place`. @default none */
+  readonly transit?: Transit;
 }
 
 /** Counts of received member records that were refused (numbers out of range) or ignored (table full). */
@@ -471,11 +474,11 @@ export class Membership {
     const step = this.#begin(now, out);
     const updates: Update[] = [];
     const leavers: Member[] = [];
-    for (const { id, ringState, place } of changes) {
+    for (const { id, ringState, place, transit } of changes) {
       const member = this.#table.get(id);
       if (member === undefined || isOut(member.record.ringState)) continue;
       if (ringState === "evicted") out.push({ kind: "event", event: { type: "evicting", member: id } });
-      const record = place === undefined ? member.record : placed(member.record, place);
+      const record = place === undefined ? member.record : placed(member.record, place, transit);
       this.#view.change({ ...record, ringState }, member.accuser, step, true);
       updates.push(updateOf(member));
       if (ringState === "left" && id !== this.self.id) leavers.push(member);

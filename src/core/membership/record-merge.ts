@@ -4,7 +4,7 @@
 // `generation` (the boot number) is compared first: a newer generation's record replaces the older one whole.
 // Within one generation the other parts are joined separately, each by its own total order:
 //   address    never differs between correct members; the greater wins so that even a mistake converges
-//   place      (placeSeq, zone, weight): the member's zone and weight in the ring; a ring change sets them
+//   place      (placeSeq, zone, weight, transit): the member's place in the ring; a ring change sets it
 //   wish       (seq, zone, weight): the zone and weight that the member is configured with
 //   liveness   (incarnation, alive < suspect < dead): any member accuses; only the member itself raises its
 //              incarnation
@@ -21,6 +21,7 @@ import {
   type Place,
   type RingState,
 } from "../messages/members.ts";
+import { compareTransit } from "../ring/ring-steps.ts";
 import type { FormerMember } from "../shared/warm-start.ts";
 
 /**
@@ -50,11 +51,11 @@ export function isOut(state: RingState): boolean {
 
 /** Builds a placeholder record, marked `dead`, for a member that is not running. */
 export function absentRecord(
-  { id, address, zone, weight, generation, configuredZone }: FormerMember,
+  { id, address, zone, weight, generation, configuredZone, transit }: FormerMember,
   ringState: RingState,
 ): MemberRecord {
   const wanted = configuredZone === undefined ? undefined : { seq: 1, zone: configuredZone, weight };
-  const place = { zone, weight, placeSeq: wanted?.seq ?? 0, wanted };
+  const place = { zone, weight, transit, placeSeq: wanted?.seq ?? 0, wanted };
   const life = { generation, incarnation: 0, liveness: "dead" } as const;
   const ring = { ringSeq: 0, ringState, settledRingId: "", preparedRingId: "" } as const;
   return { id, address, ...place, ...life, ...ring };
@@ -71,7 +72,8 @@ export function mergeRecords(known: MemberRecord, incoming: MemberRecord): Membe
     return known.generation > incoming.generation ? known : incoming;
   }
   const identity = compareIds(known.address, incoming.address) >= 0 ? known : incoming;
-  const place = comparePlace(placeOf(known), placeOf(incoming)) >= 0 ? known : incoming;
+  const placeOrder = comparePlace(placeOf(known), placeOf(incoming)) || compareTransit(known, incoming);
+  const place = placeOrder >= 0 ? known : incoming;
   const wish = comparePlace(known.wanted, incoming.wanted) >= 0 ? known : incoming;
   const liveness = compareLiveness(known, incoming) >= 0 ? known : incoming;
   const ring = compareRing(known, incoming) >= 0 ? known : incoming;
@@ -81,6 +83,7 @@ export function mergeRecords(known: MemberRecord, incoming: MemberRecord): Membe
     address: identity.address,
     zone: place.zone,
     weight: place.weight,
+    transit: place.transit,
     placeSeq: place.placeSeq,
     wanted: wish.wanted,
     generation: known.generation,

@@ -1,6 +1,7 @@
 // Membership (SWIM) messages that nodes exchange over their `gossip` connections.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
+import type { Transit } from "../ring/ring-steps.ts";
 
 export type Liveness = "alive" | "suspect" | "dead";
 
@@ -27,7 +28,9 @@ export interface MemberRecord {
   readonly zone: string;
   /** The member's relative share of the slots: an integer from 1 to 64. */
   readonly weight: number;
-  /** The sequence number of the last change to the member's zone or weight; 0 if it has not changed. */
+  /** The member's part in a ring change that takes steps. */
+  readonly transit?: Transit | undefined;
+  /** The sequence number of the last change to the member's zone, weight or transit; 0 for none. */
   readonly placeSeq: number;
   /** The zone and weight that the member last requested or, with `seq` 1, had before it was first moved. */
   readonly wanted: Place | undefined;
@@ -127,13 +130,18 @@ export function nextPlaceSeq(record: MemberRecord): number {
  * The record with the given zone and weight applied. The configured zone stays in `wanted`, which older
  * releases gossip unchanged as a request that has been served.
  */
-export function placed(record: MemberRecord, { zone, weight, seq }: Place): MemberRecord {
-  return { ...record, zone, weight, placeSeq: seq, wanted: configuredPlace(record) };
+export function placed(record: MemberRecord, { zone, weight, seq }: Place, transit?: Transit): MemberRecord {
+  return { ...record, zone, weight, transit, placeSeq: seq, wanted: configuredPlace(record) };
 }
 
 /** Whether a member in this state owns slots. */
 export function isInRing(state: RingState): boolean {
   return state === "warming" || state === "active" || state === "leaving" || state === "condemned";
+}
+
+/** Whether the member takes part in a ring change whose steps have begun. */
+export function isInTransit({ ringState, transit }: Pick<MemberRecord, "ringState" | "transit">): boolean {
+  return transit !== undefined && isInRing(ringState);
 }
 
 /** The member records that a message carries. */

@@ -5,7 +5,9 @@
 // something new (`ClusterView.speaks`, `NodeLink.speaks`), and otherwise does what the previous release does.
 // RELEASING.md says how to raise the numbers.
 
+import { type GossipMessage, recordsOf } from "./members.ts";
 import type { Message } from "./message.ts";
+import type { Topology, TopologyUpdate } from "./replies.ts";
 
 /** The protocol of release 0.12.0. */
 export const PROTOCOL_3 = 3;
@@ -20,10 +22,28 @@ type Additions = {
 
 /** What {@link PROTOCOL_3} has added: whole kinds, or the messages of a kind that a function picks. */
 const ADDED: Additions = {
+  probe: hasTransit,
+  ack: hasTransit,
+  probeRequest: hasTransit,
+  gossip: hasTransit,
+  sync: hasTransit,
+  topology: hasTransit,
+  topologyUpdate: hasTransit,
+
   digestQuery: true,
   digestReply: true,
   promised: ({ history }) => history?.writes.flat().some(({ isDecided }) => isDecided) === true,
 };
+
+/**
+ * Whether the message describes an intermediate ring, for which the previous release would build another.
+ * Gossip does not ask first, so a node of that release gets no member table until the steps have ended.
+ */
+function hasTransit(message: GossipMessage | Topology | TopologyUpdate): boolean {
+  return ("members" in message ? message.members : recordsOf(message)).some(
+    ({ transit }) => transit !== undefined,
+  );
+}
 
 /**
  * Whether a link of that protocol may carry the message. A link drops any other, because the peer may have

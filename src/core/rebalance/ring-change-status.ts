@@ -3,15 +3,15 @@
 // (`ring-change.ts`) and the progress of the node's copies (`repair/copy-scheduler.ts`).
 
 import type { MemberId, RingId } from "../../base/ids.ts";
-import { isInRing, type MemberRecord } from "../messages/members.ts";
+import { isInRing, isInTransit, type MemberRecord } from "../messages/members.ts";
 import type { CopyProgress } from "../repair/copy-counts.ts";
 import type { RingPlan, RingStateChange } from "./ring-change.ts";
 
 /** The progress of a ring change, as one node sees it. The slot counts cover only that node's work. */
 export interface ChangeStatus {
   /**
-   * `rehearsing`: the change is planned, and nodes pre-copy their new slots. `settling`: the new ring is in
-   * use, and nodes copy the remaining differences.
+   * `rehearsing`: the change is planned, and nodes pre-copy their new slots. `settling`: the new ring, or a
+   * step towards it, is in use, and nodes copy the remaining differences.
    */
   readonly phase: "none" | "rehearsing" | "settling";
   /** The members that join and leave in the planned change; empty without one. */
@@ -51,13 +51,16 @@ export function changeStatus(input: ChangeStatusInput): ChangeStatus {
   );
   const changes = plan?.changes ?? [];
   const idsOf = (holds: (change: RingStateChange) => boolean) => changes.filter(holds).map(({ id }) => id);
-  const isJoining = (id: MemberId) => records.some((each) => each.id === id && each.ringState === "joining");
+  const isJoining = (id: MemberId) =>
+    records.some(
+      (each) => each.id === id && (each.ringState === "joining" || each.transit?.role === "entering"),
+    );
   const planned = {
-    entering: idsOf(({ id }) => isJoining(id)),
-    going: idsOf(({ ringState, place }) => place === undefined && ringState !== "warming"),
+    entering: idsOf(({ id, ringState }) => isJoining(id) && isInRing(ringState)),
+    going: idsOf(({ ringState }) => !isInRing(ringState)),
     moving: idsOf(({ id, place }) => place !== undefined && !isJoining(id)),
   };
-  if (ringId !== "" && (unsettled.length > 0 || warming !== undefined)) {
+  if (ringId !== "" && (unsettled.length > 0 || warming !== undefined || records.some(isInTransit))) {
     const waitingFor = unsettled.map(({ id }) => id);
     return { phase: "settling", ...planned, waitingFor, ...progressOf(warming, input.monoMs) };
   }

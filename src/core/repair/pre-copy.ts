@@ -72,7 +72,6 @@ export class PreCopy {
     const gained = slots.gainedUnder(ring, view.self);
     const wanted =
       preCopied === undefined ? gained : gained.filter((slot) => !preCopied.isReplica(slot, view.self));
-    const newcomers = ring.members.filter(({ id }) => view.ring?.has(id) === false).length;
     this.#slots = wanted.length;
     this.#sinceMs = now.monoMs;
     this.copy = new SlotCopyJob(this.#parts, {
@@ -80,9 +79,8 @@ export class PreCopy {
       kind: "preCopy",
       slots: wanted,
       candidates: (slot) => this.#holders.of(slot, view.ring, view.ring),
-      // Warm-up compares the slot with enough replicas before it is in sync. With several new members, calls
-      // wait for that, and a second source leaves it fewer differences and no cold code.
-      needed: () => (newcomers > 1 ? 2 : 1),
+      // Warm-up compares the slot with enough replicas before it is in sync.
+      needed: () => 1,
     });
     return true;
   }

@@ -11,14 +11,24 @@
 //     members. The bound is 4 % if a member is so heavy that its share is capped (`weighted-shares.ts`).
 // R5. Copies are in distinct zones where the zone rule says so (`preference-lists.ts`).
 // R6. Golden tables are committed, so that the function cannot drift.
+// R3 and R4 do not hold for the intermediate rings of a change (`ring-steps.ts`).
 
 import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hashing/hash.ts";
-import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { allSlots, compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/text/string-interning.ts";
 import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
+import { rememberByLists } from "./memoize-list-pairs.ts";
 import type { ListCount } from "./preference-list-interner.ts";
-import { computePreferenceLists } from "./preference-lists.ts";
+import { computePreferenceLists, type PreferenceLists } from "./preference-lists.ts";
+import {
+  computeSteppedLists,
+  endMembersOf,
+  type RingEnds,
+  stepOf,
+  type Transit,
+  transitText,
+} from "./ring-steps.ts";
 import { computeSlotTable } from "./slot-owners.ts";
 import { slotsWith } from "./slots-with.ts";
 import { computeCaps, computeShares, type Shares } from "./weighted-shares.ts";
@@ -32,6 +42,7 @@ export interface RingMember {
   readonly weight: number;
   /** Members of one zone are expected to fail together; "" is a zone like any other. */
   readonly zone: string;
+  readonly transit?: Transit | undefined;
 }
 
 /** Placement parameters, which must be equal on all nodes of a cluster. The handshake checks them. */
@@ -66,6 +77,8 @@ export class Ring {
   readonly copies: number;
   /** Each preference list once. A small cluster has a few dozen. */
   readonly distinctLists: readonly Readonly<ListCount>[];
+  /** Set if this is an intermediate ring. */
+  readonly ends: RingEnds | undefined;
   readonly #indexes: ReadonlyMap<string, number>;
   /** Each slot's owner, as an index into `members`. */
   readonly #owners: Uint16Array;
@@ -75,20 +88,31 @@ export class Ring {
   readonly #ownedSlots = new Map<MemberId, readonly Slot[]>();
   #replicaCounts: Uint32Array | undefined;
   #lastPlaces: { readonly id: MemberId; readonly places: Uint16Array } | undefined;
+  #lastCompared: { readonly id: RingId; readonly keepsQuorums: boolean } | undefined;
 
   /**
    * Builds the ring of these members, given in any order. Costs a few milliseconds.
    *
    * @param members At least one, at most {@link RING_MEMBERS_MAX}, with unique ids. Copied.
+   * @param known Rings that are reused instead of being built again, as are their ends.
    */
-  static build(members: readonly RingMember[], parameters: RingParameters, hashes: Hashes): Ring {
-    return new Ring(members, parameters, hashes);
+  static build(
+    members: readonly RingMember[],
+    parameters: RingParameters,
+    hashes: Hashes,
+    known: readonly (Ring | undefined)[] = [],
+  ): Ring {
+    const id = computeRingId(members, parameters, hashes);
+    const rings = known.flatMap((ring) => [ring, ring?.ends?.first, ring?.ends?.last]);
+    return rings.find((ring) => ring?.id === id) ?? new Ring(members, parameters, hashes, known);
   }
 
-  private constructor(members: readonly RingMember[], parameters: RingParameters, hashes: Hashes) {
+  private constructor(...[members, parameters, hashes, known]: Parameters<typeof Ring.build>) {
     checkInput(members, parameters);
     this.members = Object.freeze(
-      sortedById(members).map(({ id, weight, zone }) => Object.freeze({ id, weight, zone })),
+      sortedById(members).map(({ id, weight, zone, transit }) =>
+        Object.freeze({ id, weight, zone, ...(transit && { transit }) }),
+      ),
     );
     this.parameters = Object.freeze({ ...parameters });
     this.id = computeRingId(this.members, parameters, hashes);
@@ -97,19 +121,28 @@ export class Ring {
     this.copies = Math.min(parameters.replicas, this.members.length);
     const weights = this.members.map(({ weight }) => weight);
     this.#shares = computeShares(weights, this.copies);
-    const scorers = this.members.map(({ id, weight }) => ({ seed: mix32(hashes.hash32(id)), weight }));
-    const caps = computeCaps(this.#shares, SLOT_COUNT, parameters.capPercent);
-    const { owners, counts } = computeSlotTable(scorers, caps);
-    this.#ownedCounts = counts;
     this.zoneRule = computeZoneRule(this.members, this.copies);
-    const { distinct, indexes } = computePreferenceLists({
-      owners,
-      members: this.members,
-      copies: this.copies,
-    });
+    const ends = stepOf(members) > 0 ? endMembersOf(members, this.copies) : undefined;
+    const build = (end: readonly RingMember[]) => Ring.build(end, parameters, hashes, known);
+    this.ends = ends && { first: build(ends.first), last: build(ends.last) };
+    const { owners, distinct, indexes } = this.ends
+      ? computeSteppedLists(this.ends, this)
+      : this.#place(hashes);
+    this.#ownedCounts = new Uint32Array(members.length);
+    for (const { list, slots } of distinct) this.#ownedCounts[this.#indexes.get(list[0]!)!]! += slots;
     this.#owners = owners;
     this.#listIndexes = indexes;
     this.distinctLists = distinct;
+  }
+
+  #place(hashes: Hashes): PreferenceLists & { readonly owners: Uint16Array } {
+    const { members, copies, parameters } = this;
+    const scorers = members.map(({ id, weight }) => ({ seed: mix32(hashes.hash32(id)), weight }));
+    const { owners } = computeSlotTable(
+      scorers,
+      computeCaps(this.#shares, SLOT_COUNT, parameters.capPercent),
+    );
+    return { owners, ...computePreferenceLists({ owners, members, copies }) };
   }
 
   /** The configured replication factor. A slot has fewer replicas while there are fewer members. */
@@ -155,6 +188,20 @@ export class Ring {
   /** Whether `id` keeps a copy of the slot; false for non-members. */
   isReplica(slot: Slot, id: MemberId): boolean {
     return this.preferenceList(slot).includes(id);
+  }
+
+  /** Whether a majority of each slot's replicas in `next` are its replicas already. */
+  keepsQuorumsIn(next: Ring): boolean {
+    if (this.#lastCompared?.id !== next.id) {
+      const keeps = rememberByLists(
+        (own, other) => 2 * other.filter((id) => own.includes(id)).length > other.length,
+      );
+      const keepsQuorums = allSlots().every((slot) =>
+        keeps(this.preferenceList(slot), next.preferenceList(slot)),
+      );
+      this.#lastCompared = { id: next.id, keepsQuorums };
+    }
+    return this.#lastCompared.keepsQuorums;
   }
 
   /** The number of slots that `id` owns; 0 for non-members. */
@@ -203,7 +250,9 @@ export function computeRingId(
   parameters: RingParameters,
   hashes: Hashes,
 ): RingId {
-  const rows = sortedById(members).map(({ id, weight, zone }) => [id, weight, zone]);
+  const rows = sortedById(members).map(({ id, weight, zone, transit }) =>
+    transit ? [id, weight, zone, transitText({ transit })] : [id, weight, zone],
+  );
   const canonical = [HASH_VERSION, SLOT_COUNT, parameters.capPercent, parameters.replicas, rows];
   return interned(hashes.hash64Hex(JSON.stringify(canonical)) as RingId);
 }

@@ -8,7 +8,7 @@ import type { Store } from "../store/store.ts";
 
 /** A ring member at the time of the snapshot. */
 export interface FormerMember
-  extends Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation"> {
+  extends Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "transit" | "generation"> {
   /** The member's own zone, if the ring had another for it. */
   readonly configuredZone?: string;
 }
@@ -65,7 +65,8 @@ export function mayBeBackup(
 
 /** What a snapshot records about a ring member. */
 export function formerMemberOf(record: MemberRecord): FormerMember {
-  const { id, address, zone, weight, generation } = record;
+  const { id, address, zone, weight, transit, generation } = record;
   const configuredZone = configuredPlace(record).zone;
-  return { id, address, zone, weight, generation, ...(configuredZone !== zone && { configuredZone }) };
+  const member = { id, address, zone, weight, generation, ...(transit && { transit }) };
+  return configuredZone === zone ? member : { ...member, configuredZone };
 }

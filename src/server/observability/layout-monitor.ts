@@ -3,8 +3,8 @@
 // quick change can end before all links are open, and is then reviewed when the last budget arrives.
 
 import type { MemberId } from "../../base/ids.ts";
-import type { PlannedChange } from "../../core/liveness/live-cluster-view.ts";
 import { configuredPlace, type MemberRecord } from "../../core/messages/members.ts";
+import type { PlannedChange } from "../../core/rebalance/next-step.ts";
 import { type Layout, layoutOf, lostCapacity, lostTolerance } from "../../core/ring/layout.ts";
 import type { Ring } from "../../core/ring/ring.ts";
 import type { MemberStatus } from "../../core/status.ts";

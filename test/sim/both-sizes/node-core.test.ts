@@ -590,7 +590,7 @@ describe("NodeCore", () => {
     expect(cluster.get(victim, "key", "one")).toBe("kept");
   });
 
-  test("place changes a running node's weight and zone in one ring change, without a missed key", () => {
+  test("place changes a running node's weight and zone in one change of two steps, without a missed key", () => {
     const cluster = started();
     const keys = Array.from({ length: 40 }, (_, index) => `key${index}`);
     for (const key of keys) cluster.answer(cluster.set("n1", key, "v"));
@@ -617,7 +617,7 @@ describe("NodeCore", () => {
     const changed = cluster.events
       .filter(({ event }) => event.type === "ringChanged")
       .map(({ node }) => node);
-    expect(changed.sort()).toEqual(NAMES);
+    expect(changed.sort()).toEqual([...NAMES, ...NAMES].sort());
     for (const key of keys) expect(cluster.get("n3", key)).toBe("v");
   });
 
@@ -627,8 +627,8 @@ describe("NodeCore", () => {
     const place = () => status().members.find(({ id }) => id === "n2");
     cluster.request("n2", { kind: "place", zone: undefined, weight: 3 });
     cluster.runUntil(() => place()?.weight === 3, 10_000);
-    const { ringId } = status();
     cluster.runUntil(() => cluster.isSettled, 20_000);
+    const { ringId } = status();
     const restart = (over: { weight?: number }) => {
       cluster.kill("n2");
       cluster.run(3_000);

@@ -6,6 +6,7 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { isInRing } from "../../../src/core/messages/members.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
+import { transitText } from "../../../src/core/ring/ring-steps.ts";
 import { ringMemberOf } from "../../../src/core/status.ts";
 import type { NodeProcess } from "../world/node-process.ts";
 import { Violation } from "./violation.ts";
@@ -27,7 +28,7 @@ export class RingRegistry {
       .filter(({ ringState }) => isInRing(ringState))
       .map(ringMemberOf);
     const listed = members
-      .map(({ id, weight, zone }) => `${id} ${weight} ${zone}`)
+      .map(({ id, weight, zone, transit }) => `${id} ${weight} ${zone} ${transitText({ transit })}`)
       .sort()
       .join("\n");
     const known = this.#members.get(status.ringId);
@@ -66,7 +67,9 @@ function checkTable(ring: Ring): void {
       throw new Violation("distinct replicas", `slot ${slot} of ring ${ring.id}: ${list.join()}`);
     }
   }
-  for (const { id } of ring.members) {
+  // An intermediate ring has the owners of both its ends.
+  for (const end of Object.values(ring.ends ?? {})) checkTable(end as Ring);
+  for (const { id } of ring.ends === undefined ? ring.members : []) {
     const owned = ring.slotsOwnedBy(id);
     if (owned > 1.06 * ring.idealShare(id) * SLOT_COUNT + 1) {
       throw new Violation("balanced ring", `${id} owns ${owned} slots of ring ${ring.id}`);

@@ -29,6 +29,7 @@ import { RATE_LIMIT_MUTANTS } from "./rate-limit-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
 import { RETRY_MUTANTS } from "./retry-mutants.ts";
 import { SETTINGS_MUTANTS } from "./settings-mutants.ts";
+import { STEP_MUTANTS } from "./step-mutants.ts";
 import { WATCH_MUTANTS } from "./watch-mutants.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
@@ -632,6 +633,7 @@ export const CONTROLS: readonly Control[] = [
   ...RECOVERY_MUTANTS,
   ...RETRY_MUTANTS,
   ...SETTINGS_MUTANTS,
+  ...STEP_MUTANTS,
   ...WATCH_MUTANTS,
 ];
 

@@ -34,6 +34,7 @@ import { RECONNECT_SCENARIOS } from "./reconnects.ts";
 import { RECOVERY_SCENARIOS } from "./recovery.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
+import { faultySteps, ringSteps } from "./ring-steps.ts";
 import { rollingUpgrade } from "./rolling-upgrade.ts";
 import { asleep, sleep } from "./sleep.ts";
 import { slowRemovals, slowRounds } from "./slow-rounds.ts";
@@ -105,6 +106,8 @@ export const SCENARIOS: readonly Scenario[] = [
   evictedWhileCopying,
   cutOffWhileJoining,
   ringChanges,
+  ringSteps,
+  faultySteps,
   uneven,
   twin,
   stoppedTwin,

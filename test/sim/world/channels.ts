@@ -4,6 +4,7 @@
 
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
+import { isGossip } from "../../../src/core/messages/members.ts";
 import type { Message, Path } from "../../../src/core/messages/message.ts";
 import { isInProtocol } from "../../../src/core/messages/protocol.ts";
 import type { LastRun } from "../../../src/core/shared/warm-start.ts";
@@ -85,7 +86,9 @@ export class Channels {
     channel.address = destination.address;
     const link = channel.links.at(-1);
     if (link !== undefined) {
-      this.#sendOn(link, messages);
+      // Gossip relies on the link to withhold the steps of a ring change. Other senders must ask first.
+      const sent = messages.filter((message) => !isGossip(message) || isInProtocol(message, link.protocol));
+      if (sent.length > 0) this.#sendOn(link, sent);
       return;
     }
     const sinceMs = this.#parts.queue.nowMs;

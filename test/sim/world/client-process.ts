@@ -2,6 +2,7 @@
 // as in the real client.
 
 import type { Message } from "../../../src/core/messages/message.ts";
+import { PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ReadMode } from "../../../src/core/messages/values.ts";
 import { Violation } from "../checkers/violation.ts";
@@ -32,6 +33,8 @@ export class ClientProcess implements Endpoint {
   /** The number of the current process. It rises with each restart of the client. */
   epoch = 1;
   readonly isRunning = true;
+  /** The highest protocol that it announces. Lower it at once to imitate the previous release. */
+  protocol = PROTOCOL_MAX;
 
   readonly loop: ProcessLoop;
   /** The total time for which the client's machine has been suspended. */

@@ -8,7 +8,7 @@ import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
 import { type GossipMessage, isGossip } from "../../../src/core/messages/members.ts";
 import type { Message, PeerMessage } from "../../../src/core/messages/message.ts";
-import { PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
+import { PROTOCOL_3, PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import type { NodeCore } from "../../../src/core/node-core.ts";
@@ -468,7 +468,7 @@ export class NodeProcess implements Endpoint {
     const client = this.#nextHandle++;
     this.#clients.set(client, { connection, side });
     this.#handles.set(connection.id, client);
-    this.#step({ kind: "clientOpened", client });
+    this.#step({ kind: "clientOpened", client, protocol: connection.protocol });
   }
 
   #lost(connection: Connection): void {
@@ -526,8 +526,11 @@ export class NodeProcess implements Endpoint {
         this.#askers.get(client)?.(message);
         add(`client ${client}`, message, (messages) => this.#reply(client, messages));
       } else if (effect.kind === "publish") {
-        for (const client of this.#clients.keys())
-          add(`client ${client}`, effect.update, (messages) => this.#reply(client, messages));
+        for (const [client, { connection }] of this.#clients) {
+          const update = connection.protocol >= PROTOCOL_3 ? effect.update : effect.stepless;
+          if (update !== undefined)
+            add(`client ${client}`, update, (messages) => this.#reply(client, messages));
+        }
       } else if (effect.kind === "event") {
         if (effect.event.type === "ringChanged") this.ringId = effect.event.ringId;
         if (effect.event.type === "settled") this.#recordStop(undefined);

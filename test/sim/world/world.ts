@@ -29,6 +29,7 @@ import { checkFounding } from "../checkers/clusters.ts";
 import { checkEviction } from "../checkers/evictions.ts";
 import { History, type Recorded } from "../checkers/history.ts";
 import { EvictedValues } from "../checkers/misses.ts";
+import { QuorumChecker } from "../checkers/quorums.ts";
 import { RingRegistry } from "../checkers/rings.ts";
 import { EXCUSED, Violation } from "../checkers/violation.ts";
 import type { ClientMachine } from "./client-adapter.ts";
@@ -118,6 +119,7 @@ export class World implements NodeObserver {
   readonly digest = new TraceDigest();
   readonly history = new History();
   readonly rings: RingRegistry;
+  readonly quorums = new QuorumChecker(this);
   readonly nodes = new Map<string, NodeProcess>();
   readonly clients = new Map<string, ClientProcess>();
   /** How often each kind of node event happened: tells whether a scenario exercised what it claims to. */
@@ -565,6 +567,7 @@ export class World implements NodeObserver {
     this.digest.addText(event.type);
     if (!ROUTINE_EVENTS.has(event.type)) this.lastTroubleMs = this.nowMs;
     if (event.type === "ringChanged") this.rings.seen(node);
+    this.quorums.note(node, event);
     if (event.type === "evicting") checkEviction(this, node, event.member);
     if (event.type === "genesis" && event.isFounder) checkFounding(this, node);
     this.onEvent(node, event);

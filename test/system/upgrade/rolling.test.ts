@@ -1,6 +1,6 @@
 // Tests a rolling upgrade from the previous release to the current code, and the rollback. As the manual
-// says, one node is replaced at a time, once `/safez` is green. Old and new SDK clients and a Redis client
-// run throughout. No call may fail, and no acknowledged write may be lost.
+// says, one node is replaced at a time, once `/safez` is green. A node joins halfway. Old and new SDK clients
+// and a Redis client run throughout. No call may fail, and no acknowledged write may be lost.
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -46,10 +46,8 @@ test.for([
     await look(`${name} is of the ${folder === released ? "released" : "present"} build`);
   };
   const outdatedAt = async (name: string) => Object.values((await cluster.status(name)).lacking).flat();
-  const [first, last] = [
-    ["node-1", "node-2"],
-    ["node-3", "node-4"],
-  ];
+  const first = ["node-1", "node-2"];
+  const last = ["node-3", "node-4"];
   const rateLimit = () =>
     cache.rateLimit("bucket", { limit: 1, per: "1d", burst: 9 }).then(
       ({ remaining }) => remaining,
@@ -59,6 +57,10 @@ test.for([
   expect(await rateLimit()).toBe(isUpgrade ? "ERR_UNSUPPORTED" : 8);
   await expectFeaturesToWork(cache);
   for (const name of first) await replace(name, to);
+  // Among nodes of this release alone, a fifth would join in steps.
+  last.push((await cluster.add()).name);
+  await cluster.untilSafe({ timeoutMs: 180_000 });
+  await look("a node has joined");
   expect(await outdatedAt(isUpgrade ? "node-1" : "node-3")).toEqual(isUpgrade ? last : first);
   expect(await rateLimit()).toBe("ERR_UNSUPPORTED");
   await expectFeaturesToWork(cache);

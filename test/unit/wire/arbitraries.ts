@@ -149,11 +149,19 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
   }),
 );
 
+const role = fc.constantFrom("entering", "moving", "leaving", "dead");
+/** Mostly absent, so that some lists of members have none. */
+const transit = fc.oneof(
+  { arbitrary: fc.constant(undefined), weight: 3 },
+  fc.record({ step: positive, role, zone, weight }),
+);
+
 export const recordArbitrary: fc.Arbitrary<MemberRecord> = fc.record({
   id: memberId,
   address,
   zone,
   weight,
+  transit,
   placeSeq: count,
   wanted: fc.option(fc.record({ seq: positive, zone, weight }), { nil: undefined }),
   generation: positive,
@@ -327,14 +335,14 @@ export const MESSAGE_ARBITRARIES = {
     defaultWrite: writeMode,
     defaultRead: readMode,
     valueBytesMax: positive,
-    members: fc.array(fc.record({ id: memberId, address, zone, weight, liveness, ringState }), {
+    members: fc.array(fc.record({ id: memberId, address, zone, weight, transit, liveness, ringState }), {
       maxLength: 8,
     }),
   }),
   topologyUpdate: fc.record({
     kind: kind("topologyUpdate"),
     ringId,
-    members: fc.array(fc.record({ id: memberId, address, zone, weight, liveness, ringState }), {
+    members: fc.array(fc.record({ id: memberId, address, zone, weight, transit, liveness, ringState }), {
       maxLength: 8,
     }),
     gone: fc.array(memberId, { maxLength: 8 }),

@@ -301,6 +301,18 @@ const FRAMES: readonly (readonly [string, Source, readonly Message[], string])[]
     ],
     "dd0000000201922191929ca26e31ae3132372e302e302e313a37343030a161010500000202b030313233343536373839616263646566a092019302a16203a0",
   ],
+  [
+    "a member in transit",
+    FROM_GOSSIP,
+    [
+      {
+        kind: "sync",
+        wantsReply: false,
+        records: [{ ...RECORD, transit: { step: 2, role: "moving", zone: "b", weight: 3 } }],
+      },
+    ],
+    "dd00000002019322c2919ca26e31ae3132372e302e302e313a37343030a161010500000202b030313233343536373839616263646566a09300c0940201a16203",
+  ],
 ];
 
 describe("the bytes of frames do not change", () => {

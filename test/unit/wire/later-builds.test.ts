@@ -109,7 +109,8 @@ describe("A frame of a later build", () => {
           },
         ],
       },
-      (fields) => fields.with(6, [[...(fields[6] as unknown[][])[0]!, ...ADDED]]),
+      // The `null` fills the optional transit.
+      (fields) => fields.with(6, [[...(fields[6] as unknown[][])[0]!, null, ...ADDED]]),
     ],
     [
       "a member's record",

@@ -145,11 +145,23 @@ const change = or(
 const weight = isInteger(1, 64);
 const liveness = among("alive", "suspect", "dead");
 const ringState = among("joining", "warming", "active", "leaving", "condemned", "left", "evicted");
+const role = among("entering", "moving", "leaving", "dead");
+const transit = or(shaped({ step: positive, role, zone: shortName, weight }), absent);
+const topologyMember = shaped({
+  id: memberId,
+  address,
+  zone: shortName,
+  weight,
+  transit,
+  liveness,
+  ringState,
+});
 const record = shaped({
   id: memberId,
   address,
   zone: shortName,
   weight,
+  transit,
   placeSeq: count,
   wanted: or(shaped({ seq: positive, zone: shortName, weight }), absent),
   generation: positive,
@@ -237,11 +249,11 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     defaultWrite: writeMode,
     defaultRead: readMode,
     valueBytesMax: positive,
-    members: listOf(shaped({ id: memberId, address, zone: shortName, weight, liveness, ringState }), 4096),
+    members: listOf(topologyMember, 4096),
   },
   topologyUpdate: {
     ringId,
-    members: listOf(shaped({ id: memberId, address, zone: shortName, weight, liveness, ringState }), 4096),
+    members: listOf(topologyMember, 4096),
     gone: listOf(memberId, 4096),
     suspect: listOf(memberId, 4096),
     dead: listOf(memberId, 4096),

@@ -133,7 +133,7 @@ export class TopologyView {
     if (!isSound || members.length > RING_MEMBERS_MAX) return undefined;
     const parameters = ringParameters(topology.replicas);
     if (computeRingId(members, parameters, this.#hashes) !== topology.ringId) return undefined;
-    const ring = Ring.build(members, parameters, this.#hashes);
+    const ring = Ring.build(members, parameters, this.#hashes, [this.#ring]);
     this.#recent.unshift({ ring, members });
     this.#recent.length = Math.min(this.#recent.length, RECENT_MAX);
     return ring;

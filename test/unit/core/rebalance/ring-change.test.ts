@@ -48,7 +48,7 @@ function viewOf(
 ): RingChangeView {
   const own = records.find(({ id }) => id === self)!;
   const plan = planOf(records, 3, NOW);
-  const rest = { ringId: NOW, plan, plannedRingId: NEXT, isFilled: true };
+  const rest = { ringId: NOW, plan, plannedRingId: NEXT, isFilled: true, ringAgeMs: 0, outdated: [] };
   const others = { isReachable: () => true, isGone: () => false };
   return { self: own, records, ...rest, ...others, ...over };
 }
@@ -288,8 +288,9 @@ test.each([
   { staying: "abc", leaving: "", joining: "xyz", planned: "xyz", isHeld: true },
   { staying: "ab", leaving: "", joining: "xy", planned: "abx", isHeld: false },
   { staying: "ab", leaving: "c", joining: "xyz", planned: "abx", isHeld: false },
-  { staying: "", leaving: "abc", joining: "xyz", planned: "xab", isHeld: false },
-  { staying: "x", leaving: "ab", joining: "yz", planned: "xya", isHeld: false },
+  { staying: "", leaving: "abc", joining: "xyz", planned: "xyz", isHeld: false },
+  { staying: "", leaving: "abc", joining: "xyz", planned: "xab", isHeld: false, hasOutdated: true },
+  { staying: "x", leaving: "ab", joining: "yz", planned: "xya", isHeld: false, hasOutdated: true },
   { staying: "", leaving: "abc", joining: "xy", planned: "xy", isHeld: false },
   { staying: "", leaving: "abcd", joining: "wxyz", planned: "wxyz", isHeld: false },
 ])("planOf plans $planned (held: $isHeld) when $joining are on probation and $leaving leave", (row) => {
@@ -299,7 +300,7 @@ test.each([
     ...[...row.joining].map((id) => member(id, { ringState: "joining", settledRingId: ON_PROBATION })),
   ];
 
-  const plan = planOf(records, 3, NOW);
+  const plan = planOf(records, 3, NOW, row.hasOutdated);
 
   expect([plan?.members.map(({ id }) => id).join(""), plan?.isHeld === true]).toEqual([
     row.planned,

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { RingId } from "../../../../src/base/ids.ts";
+import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../../src/core/messages/protocol.ts";
 import type { Failure } from "../../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../../src/core/messages/requests.ts";
 import type { Input } from "../../../../src/core/state-machine.ts";
@@ -80,7 +81,7 @@ describe("ClientLinks", () => {
     link.terminate();
 
     expect(inputs).toEqual([
-      { kind: "clientOpened", client: 1 },
+      { kind: "clientOpened", client: 1, protocol: PROTOCOL_MAX },
       { kind: "clientBatch", client: 1, requests: [get(1), { kind: "ping", sentMs: 5 }], waitedMs: 12 },
       { kind: "clientClosed", client: 1 },
     ]);
@@ -97,15 +98,19 @@ describe("ClientLinks", () => {
     expect(links.map(({ sent }) => sent)).toEqual([[], [{ kind: "commanded", id: 1 }]]);
   });
 
-  test("sends a topology update to every client", () => {
+  test("sends a topology update to every client, without steps to one of the previous release", () => {
     const { clients, open } = setUp();
     const links = [open(), open()];
     const ringId = "00000000000000aa" as RingId;
     const update = { kind: "topologyUpdate", ringId, members: [], gone: [], suspect: [], dead: [] } as const;
 
-    clients.publish({ kind: "publish", update });
+    const stepless = { ...update, ringId: "00000000000000bb" as RingId };
+    Object.assign(links[1]!.remote, { protocol: PROTOCOL_MIN });
 
-    expect(links.map(({ sent }) => sent)).toEqual([[update], [update]]);
+    clients.publish({ kind: "publish", update, stepless });
+    clients.publish({ kind: "publish", update, stepless: undefined });
+
+    expect(links.map(({ sent }) => sent)).toEqual([[update, update], [stepless]]);
   });
 
   test("returns the buffers of large values for reuse once they are written", () => {

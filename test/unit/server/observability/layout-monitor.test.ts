@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import type { MemberId } from "../../../../src/base/ids.ts";
-import type { PlannedChange } from "../../../../src/core/liveness/live-cluster-view.ts";
 import type { MemberRecord } from "../../../../src/core/messages/members.ts";
+import type { PlannedChange } from "../../../../src/core/rebalance/next-step.ts";
 import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { LayoutMonitor } from "../../../../src/server/observability/layout-monitor.ts";
