@@ -210,3 +210,15 @@ describe("LockMachine", () => {
     expect(cluster.state).toBeUndefined();
   });
 });
+
+test("a call does not hold a lock that a new cluster grants to a write which was sent to the former one", () => {
+  const cluster = new Cluster();
+  const machine = new LockMachine(cluster.terms("a", { waitMs: 0 }), () => 0.5, 0);
+  const take = machine.start(0);
+
+  cluster.nowMs = 10;
+  machine.clusterChanged(10, 10);
+  cluster.run(machine, take);
+
+  expect([machine.phase, machine.token, cluster.state]).toEqual(["over", 0, undefined]);
+});
