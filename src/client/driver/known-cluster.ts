@@ -1,5 +1,5 @@
-// The cluster that serves a client, by its ID. Nodes that all restart empty found a cluster that knows nothing
-// of the former one's locks, so only the clients can tell that those may still have holders.
+// The cluster that serves a client, by its ID. Nodes that all restart empty found a cluster that knows
+// nothing of the former one's locks, so only the clients can tell that those may still have holders.
 
 import { rootOf } from "../../base/connection/cluster-id.ts";
 import { monotonicMs } from "../../io/time/clock.ts";

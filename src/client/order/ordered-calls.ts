@@ -9,8 +9,8 @@
 // Invariants:
 // 1. A call keeps its ticket for as long as a request for it is in flight, even if it is an aborted write.
 // 2. A call that fails while `waiting` or `checking` was not applied. One that is `combined` may be.
-// 3. A removal sends nothing once its caller has an error. Only its repeat does (`removal-repeater.ts`), which
-//    removes nothing that was stored later.
+// 3. A removal sends nothing once its caller has an error. Only its repeat does (`removal-repeater.ts`),
+//    which removes nothing that was stored later.
 
 import { CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";

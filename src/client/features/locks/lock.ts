@@ -105,8 +105,8 @@ export class Lock {
   }
 
   /**
-   * A signal that aborts when the lock is released, the cache is closed, the cluster has lost the lock, or the
-   * lease could not be renewed in time. It aborts before another caller can take over an unrenewed lock.
+   * A signal that aborts when the lock is released, the cache is closed, the cluster has lost the lock, or
+   * the lease could not be renewed in time. It aborts before another caller can take over an unrenewed lock.
    */
   get signal(): AbortSignal {
     this.#ended ??= new AbortController();
