@@ -30,13 +30,17 @@ type Write = (key: string) => Promise<unknown>;
 const commands =
   (...lines: string[]): Write =>
   (key) =>
-    Promise.all(lines.map((line) => redis.call(...(line.replace("KEY", key).split(" ") as [string]))));
+    Promise.all(lines.map((line) => redis.call(...(line.replace(/\bKEY\b/, key).split(" ") as [string]))));
 
 test.each<[string, boolean, Write]>([
   ["increment", true, (key) => cache.increment(key)],
   ["increment in a transaction", true, (key) => cache.transaction((tx) => tx.increment(key))],
   ["increment with evictLast: false", false, (key) => cache.increment(key, 1, { evictLast: false })],
-  ["increment in a view without it", false, (key) => cache.view("", { evictLast: false }).increment(key)],
+  [
+    "increment in a view without it",
+    false,
+    (key) => cache.view("key:", { evictLast: false }).increment(key.slice(4)),
+  ],
   ["set with ifAbsent", true, (key) => cache.set(key, "x".repeat(256), { ifAbsent: true, tags: ["t"] })],
   ["set of a long value with ifAbsent", false, (key) => cache.set(key, "x".repeat(257), { ifAbsent: true })],
   ["set with evictLast: false", false, (key) => cache.set(key, 1, { ifAbsent: true, evictLast: false })],
