@@ -12,7 +12,7 @@
 // 1. A marked value never fares worse than an ordinary one with the same use. A marked queue passes its turn
 //    to the ordinary queue of its kind, unless all of its oldest segment is much older.
 // 2. Marked values that were used once do not push out values in use. They give way to the main queue, unless
-//    that has to make up for its own growth. So they outlast cached values, but a flood displaces only itself.
+//    that has to make up for its own growth. So they outlast cached values, but a flood evicts only itself.
 // 3. The marked main queue gets no turn until marked values hold most of the evictable bytes.
 
 import { LAST_MAIN, LAST_SMALL, MAIN, NONE, type Queue, type SegmentLog, SMALL } from "./segment-log.ts";
