@@ -11,6 +11,7 @@ import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import { configuredPlace, isInRing, type RingState } from "../messages/members.ts";
 import { JoinTimeout, LeaveTimeout } from "../rebalance/join-leave-timeouts.ts";
 import { isReturning, ON_PROBATION, type Probation } from "../rebalance/probation.ts";
+import { nextEviction } from "../rebalance/requested-evictions.ts";
 import { canTakeOver, changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
 import type { CopyCounts } from "../repair/copy-counts.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
@@ -40,6 +41,8 @@ export interface RingLifecycleParts {
 /** Moves this node through its ring states. */
 export class RingLifecycle {
   readonly #parts: RingLifecycleParts;
+  /** The requested evictions that are still waiting. */
+  readonly #toEvict = new Set<MemberId>();
   readonly #joinPatience = new JoinTimeout();
   readonly #leavePatience = new LeaveTimeout();
   #isLeaving = false;
@@ -81,6 +84,7 @@ export class RingLifecycle {
   advance(now: Now): void {
     const { cluster, copyScheduler, outbox, slots } = this.#parts;
     this.#maybeTakeMachineZone(now);
+    this.#maybeEvict(now);
     const { viewVersion } = cluster;
     const { preCopiedRingId } = copyScheduler;
     this.#lastInputs = { viewVersion, preCopiedRingId, isFilled: this.#isFilled() };
@@ -135,6 +139,27 @@ export class RingLifecycle {
     const zones = isNew ? cluster.ring.members.map((member) => member.zone) : [zone];
     if (!zones.some(isMachineZone)) return;
     cluster.membership.requestPlacement({ zone: machineZone, weight: undefined }, now, outbox.effects);
+    cluster.refresh(now);
+  }
+
+  /** Evicts a member at an operator's request. */
+  evict(member: MemberId, now: Now): void {
+    if (this.#parts.cluster.membership.get(member) !== undefined) this.#toEvict.add(member);
+    this.#maybeEvict(now);
+  }
+
+  #maybeEvict(now: Now): void {
+    if (this.#toEvict.size === 0) return;
+    const { cluster, slots, outbox } = this.#parts;
+    const member = nextEviction(this.#toEvict, {
+      records: cluster.membership.records(),
+      ringId: cluster.ringId,
+      previous: cluster.previousRing?.members ?? [],
+      ringAgeMs: now.monoMs - slots.adoptedMs,
+    });
+    if (member === undefined) return;
+    this.#toEvict.delete(member);
+    cluster.membership.evict(member, now, outbox.effects);
     cluster.refresh(now);
   }
 

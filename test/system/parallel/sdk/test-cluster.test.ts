@@ -69,14 +69,11 @@ test("add, kill and remove take several nodes, and the loss of a zone loses no k
   expect(zone.sort()).toEqual(["node-2", "node-5"]);
   await cluster.kill(zone);
   expect(await cache.getMany(keys)).toEqual(keys);
-  for (const name of zone) await cluster.restart(name);
+  await cluster.remove(zone);
   await cluster.untilSafe();
   await cluster.remove(["node-1", "node-3"]);
 
-  expect([cluster.names, await cache.getMany(keys)]).toEqual([
-    ["node-2", "node-4", "node-5", "node-6"],
-    keys,
-  ]);
+  expect([cluster.names, await cache.getMany(keys)]).toEqual([["node-4", "node-6"], keys]);
 });
 
 test("add, kill and remove change nothing when an argument is wrong", async () => {
