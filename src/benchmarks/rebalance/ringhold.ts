@@ -139,7 +139,7 @@ class RingholdSubject implements Subject {
     return { startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /** Waits for the start, and returns when the node first answered: a move excludes start-up and snapshots. */
+  /** Waits for the start, and returns when the node first answered: a move excludes its start-up. */
   async #timeStart(name: string, started: Promise<unknown>): Promise<number> {
     const isAnswering = async (): Promise<boolean> => {
       const node = this.#parts.cluster.nodes().find((each) => each.name === name);

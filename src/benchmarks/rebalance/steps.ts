@@ -1,5 +1,5 @@
-// The steps of the rebalance benchmark. Those that a cluster would not get through are refused before any node
-// starts.
+// The steps of the rebalance benchmark. Those that a cluster would not get through are refused before any
+// node starts.
 
 import { formatBytes } from "../../base/text/units.ts";
 import { PINNED_SHARE_MAX } from "../../core/store/store.ts";
