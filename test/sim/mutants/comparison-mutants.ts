@@ -40,6 +40,17 @@ export const COMPARISON_MUTANTS: readonly Control[] = [
     catches: STALE,
   },
   {
+    name: "unchecked-digests",
+    title: "a source confirms every slot of a digest check",
+    overrides: {
+      createNode: changingMessages((message) =>
+        message.kind === "digestReply" ? { ...message, same: message.same.map(() => 0xff) } : message,
+      ),
+    },
+    scenario: "ring-changes",
+    catches: STALE,
+  },
+  {
     name: "unnamed-keys",
     title: "a source does not name the listed keys that it lacks",
     overrides: {

@@ -55,6 +55,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "unlisted-copies": 11,
   "unlisted-versions": 39,
   "empty-histories": 2,
+  "lone-witness": 2,
+  "unchecked-digests": 16,
   "unjournaled-writes": 2,
   "unannounced-cutoffs": 10,
   "ever-warm": 2,

@@ -101,6 +101,21 @@ export const RETRY_MUTANTS: readonly Control[] = [
     catches: ["applied once", "changes are linearizable"],
   },
   {
+    name: "lone-witness",
+    title: "a replica reports each version of a retried write as decided, even if nothing has built on it",
+    overrides: {
+      createNode: changingMessages((sent) => {
+        if (sent.kind !== "promised" || sent.history === undefined) return sent;
+        const writes = sent.history.writes.map((all) =>
+          all.map((each) => ({ ...each, isDecided: true as const })),
+        );
+        return { ...sent, history: { ...sent.history, writes } };
+      }),
+    },
+    scenario: "contended-ring-changes",
+    catches: ["applied once", "changes are linearizable", "increment lost", "no acknowledged write lost"],
+  },
+  {
     name: "ageless-increments",
     title: "a retried increment is applied although replicas may have dropped its record",
     overrides: { createNode: ignoringAge("increment") },
