@@ -116,7 +116,7 @@ export class Call implements Waiter {
 
   /** Ends the call with an error. Anything other than a {@link CommandError} is a bug and goes to `onBug`. */
   fail(error: unknown, onBug: (error: unknown) => void): void {
-    if (error instanceof CommandError) this.done(new ErrorReply(error.message));
+    if (error instanceof CommandError) this.done(replyToError(error));
     else {
       onBug(error);
       this.done(new ErrorReply("ERR internal error: see the node's log"));

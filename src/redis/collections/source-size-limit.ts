@@ -8,7 +8,7 @@ import type { Services } from "../calls/command-context.ts";
 import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Answer } from "../keyspace/keyspace.ts";
 import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
-import { CommandError, errorOf } from "../protocol/errors.ts";
+import { CommandError, commandErrorOf } from "../protocol/errors.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 
 /** Maximum total members of the collections that one command reads. More would stall the node. */
@@ -54,6 +54,6 @@ export async function checkSourceSizes(call: Call, { keyspace, valueBytesMax }: 
   };
   const answers = await askAll(keys, (key, waiter) => keyspace.get(key, OUTLINE, waiter), noteSize);
   const failure = failureOf(answers);
-  if (failure !== undefined) throw new CommandError(errorOf(failure, false).text);
+  if (failure !== undefined) throw commandErrorOf(failure, false);
   return checkTotalSize(sizes, valueBytesMax);
 }

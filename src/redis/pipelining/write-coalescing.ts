@@ -12,7 +12,7 @@ import { Call } from "../calls/command-call.ts";
 import type { Context, Handler } from "../calls/command-context.ts";
 import { runHandler, runOne } from "../calls/run-handler.ts";
 import { KeyView, type PendingWrite } from "../keyspace/transaction-view.ts";
-import { isOutageReply, isUncertainReply } from "../protocol/errors.ts";
+import { isOutageReply } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 import { isPlainWrite } from "./ordered-writes.ts";
@@ -20,7 +20,9 @@ import { isPlainWrite } from "./ordered-writes.ts";
 /** Fewer writes are stored one by one, so that each has its own keyspace notification. */
 const WRITES_MIN = 8;
 
-const NOT_READ = new ErrorReply("TIMEOUT A write of the key in this pipeline has an unknown outcome");
+const NOT_READ = new ErrorReply("TIMEOUT A write of the key in this pipeline has an unknown outcome", {
+  outage: "TIMEOUT",
+});
 
 export interface Runnable {
   readonly call: Call;
@@ -116,7 +118,7 @@ function indexesToStore(trials: readonly Trial[]): readonly number[] {
 }
 
 function shareFailure(trials: readonly Trial[], error: ErrorReply): void {
-  const isUncertain = isUncertainReply(error);
+  const { isUncertain } = error.facts;
   // A refusal such as OOM is true only of its own write, so the commands run one by one.
   if (!isUncertain && !isOutageReply(error)) return;
   for (const { step } of trials) {

@@ -29,7 +29,7 @@ export function inNoDatabase(index: number): ErrorReply {
 /** Converts a {@link CommandError} into its error reply. Rethrows any other error, which is a bug. */
 export function replyToError(error: unknown): ErrorReply {
   if (!(error instanceof CommandError)) throw error;
-  return new ErrorReply(error.message);
+  return error.cause instanceof ErrorReply ? error.cause : new ErrorReply(error.message);
 }
 
 /** Builds the failure for a request that the Redis server rejects itself, before anything is written. */
@@ -44,14 +44,7 @@ export function isOutage({ code }: Failure): boolean {
 
 /** Whether the reply reports an {@link isOutage} failure. */
 export function isOutageReply(reply: unknown): boolean {
-  return reply instanceof ErrorReply && /^(NOREPLICAS|TIMEOUT|CLUSTERDOWN) /.test(reply.text);
-}
-
-const MAYBE_APPLIED = "; the write may have been applied";
-
-/** Whether the error leaves open if its write took effect. */
-export function isUncertainReply({ text }: ErrorReply): boolean {
-  return text.endsWith(MAYBE_APPLIED);
+  return reply instanceof ErrorReply && reply.facts.outage !== undefined;
 }
 
 /** The failure of a write that waited in a pipeline behind a command that ran into an outage. */
@@ -60,38 +53,46 @@ const NOT_RUN_IN_TIME: Failure = localFailure("ERR_TIMEOUT", `${NOT_RUN.message}
 
 /** The failure for writes behind this reply. A client that retries a `TIMEOUT` then retries them too. */
 export function notRunAfter(reply: unknown): Failure {
-  return reply instanceof ErrorReply && reply.text.startsWith("TIMEOUT ") ? NOT_RUN_IN_TIME : NOT_RUN;
+  return reply instanceof ErrorReply && reply.facts.outage === "TIMEOUT" ? NOT_RUN_IN_TIME : NOT_RUN;
 }
 
 /** Converts a failed cache operation into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
-  const appliedNote = failure.applied === "maybe" ? MAYBE_APPLIED : "";
+  const isUncertain = failure.applied === "maybe";
+  const appliedNote = isUncertain ? "; the write may have been applied" : "";
+  const noted = (text: string): ErrorReply => new ErrorReply(text + appliedNote, { isUncertain });
+  const timeout = (text: string): ErrorReply =>
+    new ErrorReply(`TIMEOUT ${text}${appliedNote}`, { outage: "TIMEOUT", isUncertain });
+  const refusal = (outage: "NOREPLICAS" | "CLUSTERDOWN", text: string): ErrorReply =>
+    new ErrorReply(`${outage} ${text}`, { outage });
   switch (failure.code) {
     case "ERR_NO_QUORUM":
-      if (failure === NOT_RUN) return new ErrorReply(`NOREPLICAS ${failure.message}: not written`);
-      if (!isWrite) return new ErrorReply("CLUSTERDOWN Not enough replicas of the key can be reached");
-      if (failure.applied === "no") return new ErrorReply("NOREPLICAS Not enough good replicas to write.");
-      return new ErrorReply(`TIMEOUT Not enough replicas answered${appliedNote}`);
+      if (failure === NOT_RUN) return refusal("NOREPLICAS", `${failure.message}: not written`);
+      if (!isWrite) return refusal("CLUSTERDOWN", "Not enough replicas of the key can be reached");
+      if (failure.applied === "no") return refusal("NOREPLICAS", "Not enough good replicas to write.");
+      return timeout("Not enough replicas answered");
     case "ERR_TIMEOUT":
-      return new ErrorReply(`TIMEOUT ${failure.message}${appliedNote}`);
+      return timeout(failure.message);
     case "ERR_OVERLOADED":
-      return new ErrorReply(`BUSY ${failure.message}${appliedNote}`);
+      return noted(`BUSY ${failure.message}`);
     case "ERR_TOO_LARGE":
       // Redis has no limit for a transaction's values, and so no wording.
-      return new ErrorReply(
-        `${failure.message.includes("transaction") ? `ERR ${failure.message}` : TOO_LONG}${appliedNote}`,
-      );
+      return noted(failure.message.includes("transaction") ? `ERR ${failure.message}` : TOO_LONG);
     case "ERR_FULL":
-      return new ErrorReply(
-        `OOM command not allowed when used memory > 'maxmemory'. ${failure.message}${appliedNote}`,
-      );
+      return noted(`OOM command not allowed when used memory > 'maxmemory'. ${failure.message}`);
     case "ERR_WRONG_TYPE":
       return new ErrorReply(WRONG_TYPE);
     case "ERR_NOT_A_NUMBER":
       return new ErrorReply(NOT_AN_INTEGER);
     default:
-      return new ErrorReply(`ERR ${failure.message}${appliedNote}`);
+      return noted(`ERR ${failure.message}`);
   }
+}
+
+/** Like {@link errorOf}, for a handler to throw. */
+export function commandErrorOf(failure: Failure, isWrite: boolean): CommandError {
+  const cause = errorOf(failure, isWrite);
+  return new CommandError(cause.text, { cause });
 }
 
 export function wrongArity(name: string): ErrorReply {

@@ -11,11 +11,21 @@ export class Simple {
   }
 }
 
+/** What the node needs to know of its own error, without reading its text. */
+export interface ErrorFacts {
+  /** Set if the cluster did not answer, to the error's first word. */
+  readonly outage?: "NOREPLICAS" | "CLUSTERDOWN" | "TIMEOUT";
+  /** Whether the error leaves open if its write took effect. */
+  readonly isUncertain?: boolean;
+}
+
 /** A RESP error: an upper-case code, then the message. CR and LF are sent as spaces. */
 export class ErrorReply {
   readonly text: string;
-  constructor(text: string) {
+  readonly facts: ErrorFacts;
+  constructor(text: string, facts: ErrorFacts = {}) {
     this.text = text;
+    this.facts = facts;
   }
 }
 
