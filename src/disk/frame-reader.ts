@@ -1,12 +1,12 @@
 // Reads the frames of a snapshot or a journal in file order, in large chunks.
 
 import {
-  checkFormat,
   FRAME_HEADER_BYTES,
   type FrameHeader,
   isIntact,
   paddedLength,
   readFrameHeader,
+  TruncatedFrame,
 } from "./snapshot-format.ts";
 
 /** Bytes per file read. A larger frame is read in one larger chunk. */
@@ -67,7 +67,7 @@ export class FrameReader {
     let chunk = await this.#next;
     if (chunk?.position !== position || chunk.bytes.length < length)
       chunk = await this.#chunkAt(position, Math.max(length, CHUNK_BYTES), chunk?.bytes);
-    checkFormat(chunk.bytes.length >= length, "is truncated");
+    if (chunk.bytes.length < length) throw new TruncatedFrame("is truncated");
     this.#chunk = chunk;
     this.#offset = 0;
     this.#next = undefined;

@@ -13,6 +13,7 @@ import {
   FRAME,
   FRAME_HEADER_BYTES,
   PREAMBLE_BYTES,
+  TruncatedFrame,
 } from "./snapshot-format.ts";
 import { currentBoot, isSameBoot } from "./system-boot.ts";
 
@@ -35,7 +36,7 @@ export async function replayJournal(file: string, replay: JournalReplay): Promis
       });
       if (frame instanceof DamagedSnapshot)
         return checkFormat(
-          frame.message === "is truncated" || (await isBlank(handle, at + FRAME_HEADER_BYTES)),
+          frame instanceof TruncatedFrame || (await isBlank(handle, at + FRAME_HEADER_BYTES)),
         );
       if (!frame.isIntact) return checkFormat(await isBlank(handle, frames.at));
       replay.take(frame.header, frame.payload);

@@ -83,6 +83,9 @@ export class DamagedSnapshot extends Error {
   override readonly name = "DamagedSnapshot";
 }
 
+/** The file ends within a frame, as a journal may after a crash. */
+export class TruncatedFrame extends DamagedSnapshot {}
+
 /** The file was written by a newer release. `message` completes "The file ...". */
 export class NewerFormat extends Error {
   override readonly name = "NewerFormat";
