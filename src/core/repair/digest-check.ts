@@ -5,7 +5,7 @@
 // Invariant: a source confirms a group only if a pull of each of its slots would bring nothing. The source has
 // the asker's ring, may be copied from, and holds the same versions, floors and cleared versions.
 
-import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { DigestQuery, DigestReply } from "../messages/replicas.ts";
 import { REFUSED } from "../messages/special-values.ts";
 import { addToDigest, entryHash } from "../store/digest.ts";
@@ -22,7 +22,7 @@ export class DigestCheck {
   /** When the check began, and when its request is to be sent; `Infinity` once it has ended. */
   sinceMs = Number.POSITIVE_INFINITY;
   dueMs = Number.POSITIVE_INFINITY;
-  /** The ID of the request in flight. */
+  /** The ID of all its requests, so that a late reply still counts. */
   id: number | undefined;
 
   add(slot: Slot, nowMs: number): void {
@@ -39,13 +39,17 @@ export class DigestCheck {
     return this.#confirmed !== undefined && hasSlot(this.#confirmed, slot);
   }
 
-  query(store: Store, ids: Pick<DigestQuery, "id" | "ringId">): DigestQuery {
+  /** Sets when to ask again, unless the check has ended. */
+  repeatAt(atMs: number): void {
+    if (this.isOpen) this.dueMs = atMs;
+  }
+
+  query({ store, nextId }: CopyParts, ringId: RingId): DigestQuery {
     const checksums: number[] = [];
     for (const [group, bits] of this.#asked.entries())
       if (bits !== 0) checksums.push(checksumOf(store, group, bits));
-    this.id = ids.id;
-    this.dueMs = Number.POSITIVE_INFINITY;
-    return { kind: "digestQuery", ...ids, slots: this.#asked, checksums };
+    this.id ??= nextId();
+    return { kind: "digestQuery", id: this.id, ringId, slots: this.#asked, checksums };
   }
 
   /** Without a reply, no slot is confirmed. */

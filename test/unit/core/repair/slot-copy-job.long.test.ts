@@ -707,6 +707,30 @@ describe("SlotCopyJob after a ring change", () => {
     expect(pulls).toEqual([]);
   });
 
+  test.each(["was unanswered", "lost its link"])(
+    "advance repeats a digest check that %s, and pulls nothing",
+    (why) => {
+      const { copy, pulls, done, advance } = makeCopy({ ...PLANNED, slots: [SLOT] });
+      advance(0, ["c"]);
+
+      if (why === "lost its link") copy.memberLost("c" as MemberId, at(10));
+      advance(why === "lost its link" ? 110 : 2_000);
+      advance(2_001);
+
+      expect([pulls, done]).toEqual([[], [[SLOT, 2]]]);
+    },
+  );
+
+  test("advance pulls from a source that has left its digest check unanswered for 10 s", () => {
+    const { pulls, advance } = makeCopy({ ...PLANNED, slots: [SLOT] });
+    for (let ms = 0; ms < 10_000; ms += 500) advance(ms, ["c"]);
+    expect(pulls).toEqual([]);
+
+    advance(10_000, ["c"]);
+
+    expect(pulls.map(([to]) => to)).toContain("b");
+  });
+
   test("pump finishes a slot whose only source takes 400 ms for each reply", () => {
     const only = ["b" as MemberId];
     const made = makeCopy({ ...PLANNED, slots: [SLOT], candidates: () => only, needed: () => 1 });
