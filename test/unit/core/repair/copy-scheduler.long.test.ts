@@ -497,10 +497,7 @@ describe("CopyScheduler", () => {
     expect(sent(outbox.take())).toEqual([]);
   });
 
-  test.each([
-    ["one source", "d", 1],
-    ["two sources", "de", 2],
-  ])("preCopy asks %s for each slot if the planned ring adds %s", (_, added, sources) => {
+  test.each(["d", "de"])("preCopy asks one source for each slot if the planned ring adds %s", (added) => {
     const { copyScheduler, slots, outbox, run, now } = makeScheduler();
     const peer = vi.spyOn(outbox, "peer");
     const planned = ringOf([...MEMBERS, ...added]);
@@ -510,7 +507,7 @@ describe("CopyScheduler", () => {
     run(2);
 
     const asked = peer.mock.calls.flatMap(([, message]) => (message.kind === "pull" ? message.slots : []));
-    expect(asked.length).toBe(sources * planned.slotsReplicatedBy("a" as MemberId));
+    expect(asked.length).toBe(planned.slotsReplicatedBy("a" as MemberId));
   });
 
   test("preCopy pulls nothing for a new plan whose slots it has copied for the last one", () => {
