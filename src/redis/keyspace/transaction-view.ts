@@ -8,9 +8,11 @@
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { decide, needsCurrent } from "../../core/replica/compute-write-effect.ts";
+import { bareValue } from "../../core/shared/entry-metadata.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { CollectionDrafts } from "./collection-drafts.ts";
+import { evictedLast } from "./evicted-last.ts";
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "./keyspace.ts";
 import type { Attributed } from "./stored-content.ts";
 
@@ -171,7 +173,9 @@ export class KeyView implements Keyspace {
     if (decision.type === "refuse") return localFailure(decision.code, decision.message);
     if (change.type === "delete" && !entry.found) this.absentDeletes.add(key);
     if (decision.type === "write") {
-      const { value, format, expiresAt } = decision;
+      // A new counter comes with a header, but the view keeps attributes beside the value.
+      const isNewCounter = change.type === "increment" && !entry.found;
+      const { value, format, expiresAt } = isNewCounter ? bareValue(decision) : decision;
       if ((value?.length ?? 0) > valueBytesMax)
         return localFailure("ERR_TOO_LARGE", "The value is too large");
       const version = entry.version + 1;
@@ -185,7 +189,7 @@ export class KeyView implements Keyspace {
         value: value ?? NO_BYTES,
         version,
         expiresAt,
-        attributes: found ? attributes : undefined,
+        attributes: isNewCounter ? evictedLast(key) : found ? attributes : undefined,
         source: change.source ?? (entry.found ? entry.source : undefined),
         dataVersion: entry.found ? (entry.dataVersion ?? entry.version) : 0,
       });

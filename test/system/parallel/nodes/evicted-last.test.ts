@@ -61,6 +61,16 @@ test.each<[string, boolean, Write]>([
   }
 });
 
+test("GET reads a counter that its own transaction or script has created", async () => {
+  const script = "redis.call('incr', KEYS[1]) return redis.call('get', KEYS[1])";
+
+  expect(await redis.multi().incr("in MULTI").get("in MULTI").exec()).toEqual([
+    [null, 1],
+    [null, "1"],
+  ]);
+  expect(await redis.eval(script, 1, "in a script")).toBe("1");
+});
+
 test("INCR refuses a fraction at every node", async () => {
   for (const key of newKeys(8)) {
     await cache.increment(key, 0.5);
