@@ -48,7 +48,8 @@ export class AntiEntropy {
         if (!view.isMember(member)) this.#notCompared.delete(member);
     }
     const ringAgeMs = now.monoMs - slots.adoptedMs;
-    const isSettling = !view.isSettled && ringAgeMs >= 0 && ringAgeMs < SETTLING_MS;
+    // `view.isSettled` still describes the old ring while a new one is adopted.
+    const isSettling = slots.settledMs > now.monoMs && ringAgeMs >= 0 && ringAgeMs < SETTLING_MS;
     const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0 && !isSettling;
     const wanted = isDue ? slots.repairable() : [];
     // If the running job is waiting for unreachable members, restart it to include newly flagged slots.

@@ -456,8 +456,8 @@ describe("CopyScheduler", () => {
   });
 
   test("advance compares flagged slots only after half a second while a new ring has not settled", () => {
-    const { slots, change, run } = makeScheduler();
-    [change.isSettled, slots.adoptedMs] = [false, 0];
+    const { slots, run } = makeScheduler();
+    slots.adoptedMs = 0;
     slots.flagForRepair(SLOT);
 
     run(4);
