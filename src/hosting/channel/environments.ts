@@ -4,6 +4,8 @@
 // environment, or else starts one under the first free topic. With a topic named after the environment, a
 // process without NODE_ENV could not find the caches that run.
 
+import { existsSync } from "node:fs";
+import { canonicalPath } from "./canonical-path.ts";
 import { packageNameOf } from "./package-name.ts";
 
 /** With more environments at once, `createCache` fails. */
@@ -14,6 +16,8 @@ const TEST_VARIABLES = [
   ...["NODE_TEST_CONTEXT", "VITEST", "MOCHA_WORKER_ID", "CUCUMBER_WORKER_ID"],
   ...["PLAYWRIGHT_TEST", "TEST_WORKER_INDEX", "TAP_CHILD_ID"],
 ];
+/** The packages of test runners that set no variable. The programs that their tests start are not marked. */
+const TEST_PACKAGES = ["mocha", "jasmine"];
 /** Jest defines this in the global object of each test file. */
 const JEST_GLOBAL = Symbol.for("jest-native-promise");
 
@@ -28,12 +32,14 @@ export function environmentOf(facts: ProcessFacts): string | undefined {
   return NODE_ENV === "test" || hasTestRunner(facts) ? undefined : NODE_ENV;
 }
 
-/** Whether a test runner has marked this process. */
+/** Whether this process is a test runner, or one has marked it. */
 export function hasTestRunner({ argv: [, script = ""], env, execArgv = [] }: ProcessFacts): boolean {
+  // A package's command is a link to its script.
+  const program = existsSync(script) ? packageNameOf(canonicalPath(script)) : "";
+  if (TEST_PACKAGES.includes(program)) return true;
   // Next.js and webpack use Jest's pool of workers too, which sets Jest's variable. So it counts only in a
   // program that a worker has started, and not in production.
-  if (env.JEST_WORKER_ID && env.NODE_ENV !== "production" && packageNameOf(script) !== "jest-worker")
-    return true;
+  if (env.JEST_WORKER_ID && env.NODE_ENV !== "production" && program !== "jest-worker") return true;
   return execArgv.includes("--test") || JEST_GLOBAL in globalThis || TEST_VARIABLES.some((name) => env[name]);
 }
 

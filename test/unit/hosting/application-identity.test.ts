@@ -18,15 +18,20 @@ beforeAll(() => {
     "node_modules/tool/package.json",
     "node_modules/pm2/ProcessContainer.js",
     "node_modules/jest-worker/processChild.js",
+    "node_modules/mocha/bin/mocha.js",
+    "node_modules/jasmine/bin/jasmine.js",
+    "shop/mocha.js",
     "shop/dist/package.json",
   ]) {
     mkdirSync(dirname(join(root, file)), { recursive: true });
     writeFileSync(join(root, file), "");
   }
-  for (const name of ["shop", "node_modules/pm2", "node_modules/jest-worker", "node_modules/tool"])
+  const installed = ["pm2", "jest-worker", "tool", "mocha", "jasmine"];
+  for (const name of ["shop", ...installed.map((each) => `node_modules/${each}`)])
     writeFileSync(join(root, name, "package.json"), JSON.stringify({ name: basename(name) }));
   symlinkSync(join(root, "shop"), join(root, "current"));
   symlinkSync(join(root, "node_modules/tool/package.json"), join(root, "bin/tool"));
+  symlinkSync(join(root, "node_modules/mocha/bin/mocha.js"), join(root, "bin/runner"));
 });
 afterAll(() => rmSync(root, { recursive: true }));
 
@@ -65,6 +70,10 @@ describe("applicationOf", () => {
     [false, "shop/server.js", { npm_lifecycle_event: "start:test" }],
     [false, "shop/server.js", { npm_lifecycle_event: "test" }],
     [false, "node_modules/lab/server.js", {}],
+    [true, "node_modules/mocha/bin/mocha.js", {}],
+    [true, "node_modules/jasmine/bin/jasmine.js", { NODE_ENV: "development" }],
+    [true, "bin/runner", {}],
+    [false, "shop/mocha.js", {}],
   ])("counts a process as a test (%s) with the script %s and %j", (isTest, script, env) => {
     const name = applicationOf({ argv: ["node", join(root, script)], env, cwd: () => root }, "shop");
 
