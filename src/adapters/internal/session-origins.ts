@@ -12,6 +12,8 @@ export interface Origin {
   readonly id: string;
   /** The session's JSON when it was loaded, or last saved. */
   readonly text: string;
+  /** The values of its fields at that time, to tell by identity which ones a request has assigned. */
+  readonly values?: readonly unknown[];
   /** The entry that was loaded; absent after a save. */
   readonly entry?: CacheEntry<string>;
 }
@@ -29,7 +31,7 @@ export class SessionOrigins {
   load(id: string, entry: CacheEntry<string>): SessionData {
     // A structured clone of a session stores the marker as `{}`, which would hide the new one.
     const { [MARKER_FIELD]: _, ...session } = JSON.parse(entry.value);
-    const marker = this.add(new Marker(), { id, text: entry.value, entry });
+    const marker = this.add(new Marker(), { id, text: entry.value, values: Object.values(session), entry });
     return Object.setPrototypeOf(session, { [MARKER_FIELD]: marker });
   }
 

@@ -86,7 +86,8 @@ export class SessionWriter {
       if (!(await this.#store(id, outcome, held))) continue;
       // A request can save its new session twice. A program's own object may be a template for new sessions.
       for (const { session, text } of outcome.applied)
-        if ("save" in session || this.#origins.of(id, session)) this.#origins.add(session, { id, text });
+        if ("save" in session || this.#origins.of(id, session))
+          this.#origins.add(session, { id, text, values: Object.values(session) });
       return outcome.applied;
     }
     throw new CacheError("ERR_CONFLICT", "Cannot save the session: other requests keep changing it", {
@@ -101,12 +102,17 @@ export class SessionWriter {
     const bases = new Map<object, string>();
     for (const save of saves) {
       const { session, text, generation } = save;
-      const base = bases.get(session) ?? this.#origins.of(id, session)?.text;
+      const origin = this.#origins.of(id, session);
+      const base = bases.get(session) ?? origin?.text;
+      // The libraries create the cookie anew for each request.
+      const assigned = Object.keys(session).filter(
+        (name) => name !== "cookie" && !origin?.values?.includes(Reflect.get(session, name)),
+      );
       if (generation !== undefined && generationOf(stored, id) !== generation) continue;
       if (base === undefined) stored = JSON.parse(text) as SessionData;
       // An earlier save of this batch may have ended the session with an expired cookie.
       else if (stored === undefined || ttlMs <= 0) continue;
-      else stored = mergeSession({ base: JSON.parse(base), own: JSON.parse(text), stored });
+      else stored = mergeSession({ base: JSON.parse(base), own: JSON.parse(text), stored }, assigned);
       ttlMs = this.#lifetimes.ttlOf(session, stored.cookie);
       bases.set(session, text);
       applied.push(save);

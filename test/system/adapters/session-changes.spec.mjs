@@ -154,6 +154,26 @@ describe.each([
     expect(await send()).toEqual({ user: null, cart: ["book"] });
   });
 
+  test("two requests that each assign another user leave one of them whole", async () => {
+    const send = await logIn({ user: { name: "ada", role: "guest" } });
+    const become = (name, role) => (session) => (session.user = { name, role });
+
+    await overlap(send, become("eve", "guest"), become("root", "admin"));
+
+    expect(await send()).toEqual({ user: { name: "eve", role: "guest" } });
+  });
+
+  test.each([
+    ["changes the same field in place", (session) => (session.user.seen = 2), 1],
+    ["assigns a copy with another field", (session) => (session.user = { ...session.user, seen: 2 }), 0],
+  ])("a request in flight that %s keeps a new role", async (_, slow, seen) => {
+    const send = await logIn({ user: { role: "admin", seen: 0 } });
+
+    await overlap(send, slow, (session) => Object.assign(session.user, { role: "guest", seen }));
+
+    expect(await send()).toEqual({ user: { role: "guest", seen: 2 } });
+  });
+
   test("a save after reload writes what changed since the reload", async () => {
     const send = await logIn(ADA);
     const slow = async (session, request) => {
