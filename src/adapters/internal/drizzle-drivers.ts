@@ -54,7 +54,7 @@ export interface Client {
   listenerCount?(event: string): number;
   query<Result>(query: string | object, values: object): Promise<Result>;
   unsafe(text: string, values: object): Promise<Answer[]>;
-  batch(texts: readonly string[]): Promise<{ readonly rows: readonly { readonly file: string }[] }[]>;
+  execute(text: string): Promise<{ readonly rows: readonly { readonly file: string }[] }>;
 }
 
 export interface Driver {
@@ -84,7 +84,15 @@ export const DRIVERS: Readonly<Record<string, Driver>> = {
 /** Whether a program cannot choose the connection of its next query, and so cannot rely on a `SET` there. */
 export function isPool(client: Client): boolean {
   const size = client.options?.max ?? client.pool?.config.connectionLimit ?? 1;
+  if (["query", "connect", "getConnection"].some((method) => definitionsOf(client, method) > 1)) return false;
   return size !== 1 && client.release === undefined && !(client.pool ?? client).listenerCount?.("acquire");
+}
+
+/** More than one means that a subclass or a patch overrides the method, perhaps to route each tenant. */
+function definitionsOf(object: object | null, method: string): number {
+  return object
+    ? Number(Object.hasOwn(object, method)) + definitionsOf(Object.getPrototypeOf(object), method)
+    : 0;
 }
 
 function postgresQuery(words?: readonly string[]): [text: string, values: string[]] {
@@ -102,7 +110,7 @@ async function askMySql(client: Client, words: readonly string[] = [""]): Promis
 /** A database in memory or on a server has no name that another client could know. */
 async function askLibSql(client: Client): Promise<Answer> {
   if (!PRIVATE_NAMES.has(client)) PRIVATE_NAMES.set(client, randomUUID());
-  const [list] = client.protocol === "file" ? await client.batch(["pragma database_list"]) : [];
+  const list = client.protocol === "file" ? await client.execute("pragma database_list") : undefined;
   const names = (list?.rows ?? [{ file: "" }]).map(({ file }) =>
     file === "" ? PRIVATE_NAMES.get(client) : [hostname(), file, statSync(file).birthtimeMs],
   );

@@ -9,13 +9,14 @@ const CALL = /\b(?!(select|from|join|where|and|or|not|in|on|as|exists|count|sum|
 const LASTING_CONFIG = /set_config\s*\((?![^()]*,\s*true\s*\))/i;
 /** The first match decides. */
 const COMMANDS = [
-  ["read", /^(savepoint|release|rollback\b.*\bto|show|set\s+(local|transaction|constraints))\b/is],
+  ["read", /^(savepoint|show|set\s+(local|transaction|constraints))\b/i],
+  ["release", /^(release|rollback\b.*\bto)\b/is],
   ["begin", /^(begin|start\s+transaction)\b|\band\s+chain$/i],
   ["end", /^(commit|end|abort|rollback)\b/i],
   ["set", /^(set|use|attach|create\s+(\w+\s+){0,2}temp(orary)?)\b|@\w+\s*:=/i],
 ] as const;
 
-/** "set" changes its connection, and so perhaps only one of a pool. */
+/** "set" changes one connection, perhaps of a pool. In SQLite, "release" can commit or undo a transaction. */
 export type Effect = (typeof COMMANDS)[number][0] | "write";
 
 /** Returns the effects in their order. The functions of a `select` that Drizzle has built count as reads. */

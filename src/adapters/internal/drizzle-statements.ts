@@ -17,7 +17,7 @@ const CONNECTIONS = new WeakMap<Session, Connection>();
 const FACTS = new WeakMap<object, Facts>();
 
 type Facts = {
-  poolName?: string | undefined;
+  poolName?: string | Promise<string | undefined> | undefined;
   doubt?: "replica" | "session" | undefined;
   refused: Set<string>;
 };
@@ -128,12 +128,12 @@ class Connection {
     const driver = DRIVERS[kind];
     if (driver === undefined || !cacheConfig.enable) return this.#queries.explain("version") ?? run();
     const begun = this.#transactionsBegun;
-    const { poolName, doubt, refused } = factsOf(client);
-    if (doubt !== undefined) return this.#queries.explain(doubt) ?? run();
-    if (refused.has(sql)) return run();
-    const name = await (isPool(client)
-      ? (poolName ?? this.#nameOf(client, driver, sql))
-      : this.#nameOf(client, driver));
+    const facts = factsOf(client);
+    if (facts.doubt !== undefined) return this.#queries.explain(facts.doubt) ?? run();
+    if (facts.refused.has(sql)) return run();
+    // A pool's first queries share one question, so it must not depend on their SQL.
+    if (isPool(client)) facts.poolName ??= this.#nameOf(client, driver, "select");
+    const name = await (isPool(client) ? facts.poolName : this.#nameOf(client, driver));
     if (name === undefined) return run();
     const storable = async (result: unknown): Promise<unknown> => {
       const isSame = (await this.#nameOf(client, driver, sql)) === name;
@@ -169,8 +169,8 @@ class Connection {
     } finally {
       if (last === "end") this.#hasRawTransaction = false;
       // Raw SQL may have begun its transaction on another connection of a pool, so that defers nothing.
-      const isRawEnd = effects.includes("end") && this.#transactionsOpen === 0;
-      this.#hasWritten ||= isRawEnd || effects.includes("write");
+      const isEnd = effects.includes("end") || effects.includes("release");
+      this.#hasWritten ||= (isEnd && this.#transactionsOpen === 0) || effects.includes("write");
       if (this.#transactionsOpen === 0) await this.#invalidate();
     }
   }

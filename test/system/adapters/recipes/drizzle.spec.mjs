@@ -396,6 +396,33 @@ describe.runIf(postgres)("On PostgreSQL", () => {
     ]);
   });
 
+  test("each tenant gets its own rows when a subclass of the pool routes its queries", async () => {
+    const pools = [1, 2].map((id) => pool({ options: `-c search_path=t${id}` }));
+    let tenant;
+    class Router extends pg.Pool {
+      query(...args) {
+        return tenant.query(...args);
+      }
+    }
+    const db = open(nodePostgres, { client: new Router() });
+    const seen = [];
+
+    for (tenant of [...pools, ...pools]) seen.push(...(await idsOf(db)));
+
+    expect(seen).toEqual([1, 2, 1, 2]);
+  });
+
+  test("the first 50 concurrent queries of a pool ask once for its name", async () => {
+    const query = vi.spyOn(Object.getPrototypeOf(pg.Pool.prototype), "query");
+    onTestFinished(() => query.mockRestore());
+    const db = open(nodePostgres, { client: pool() });
+
+    await Promise.all(Array.from({ length: 50 }, () => idsOf(db, sql`open`)));
+
+    // The name, the rows, and the name again.
+    expect(query).toHaveBeenCalledTimes(3);
+  });
+
   test("a write of one role invalidates the queries of another", async () => {
     const reader = open(nodePostgres, { client: pool({ user: "r1" }) });
     await idsOf(reader);
@@ -586,6 +613,43 @@ test.each([
 
     expect([miss, await db.select().from(USERS).$withCache()]).toEqual([[{ id }], [{ id }]]);
   }
+});
+
+describe("On a libSQL client with one connection, as in 0.15", () => {
+  /** Such a client's `batch` rolls back a transaction that is open. */
+  async function openSingle() {
+    const { default: Database } = await import("libsql");
+    const file = new Database(join(folder, `${crypto.randomUUID()}.db`));
+    onTestFinished(() => file.close());
+    const execute = async (given) => {
+      const statement = file.prepare(given.sql ?? given);
+      const names = statement.columns().map(({ name }) => name);
+      if (names.length === 0) return statement.run([]);
+      const named = (row) => Object.assign(row, Object.fromEntries(names.map((name, at) => [name, row[at]])));
+      return { rows: statement.raw(true).all([]).map(named) };
+    };
+    const batch = async (texts) => {
+      if (file.inTransaction) file.exec("rollback");
+      return Promise.all(texts.map(execute));
+    };
+    const db = open(libsql, { client: { protocol: "file", execute, batch } });
+    await db.run("create table users (id integer)");
+    return db;
+  }
+
+  test.each([
+    ["is released", "release a", [{ id: 1 }]],
+    ["is rolled back", "rollback to a", []],
+  ])("a query within a savepoint leaves the right rows when that %s", async (_, ending, expected) => {
+    const db = await openSingle();
+    await db.run("savepoint a");
+    await db.run("insert into users values (1)");
+    await db.select().from(USERS).$withCache();
+
+    await db.run(ending);
+
+    expect(await db.select().from(USERS).$withCache()).toEqual(expected);
+  });
 });
 
 test.each([
