@@ -94,7 +94,7 @@ describe("diagnose", () => {
     ],
     [
       "the previous release",
-      look(5_000, { n1: { lacking: { "protocol-2": [IDS[1]!] } } }),
+      look(5_000, { n1: { lacking: { "protocol-3": [IDS[1]!] } } }),
       /n2 still runs the previous release/,
     ],
     ["different options", look(5_000, { n1: { replicas: 2 } }), /n1 2, n2 3, n3 3/],

@@ -75,7 +75,8 @@ describe("a retry after the deduplication table has overflowed", () => {
       const id = trio.write(key, INCREMENT, RETRY);
       trio.run(2_100);
 
-      expect(trio.reply(id)).toMatchObject({ kind: "failed" });
+      // In the batch, the one replica that remembers proves the outcome of the first attempt.
+      expect(trio.reply(id)).toMatchObject(isBatched ? { kind: "written", outcome: 1 } : { kind: "failed" });
       expect(texts(trio, key)).toEqual(["2", "2", "2"]);
     },
   );
