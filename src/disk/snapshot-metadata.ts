@@ -2,7 +2,7 @@
 // Unknown fields are ignored.
 
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
-import { TRANSIT_ROLES, type Transit } from "../core/ring/ring-steps.ts";
+import { TRANSIT_ROLES, type Transit } from "../core/messages/transit.ts";
 import type { FormerMember } from "../core/shared/warm-start.ts";
 import type { InvalidationRules } from "../core/store/invalidation-table.ts";
 import { checkFormat, isCount } from "./snapshot-format.ts";

@@ -35,6 +35,7 @@ import type {
 } from "../core/messages/replicas.ts";
 import type { TopologyMember } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
+import type { Transit } from "../core/messages/transit.ts";
 import type {
   Change,
   CollectionEdit,
@@ -47,7 +48,6 @@ import type {
   ValueFormat,
   WriteMode,
 } from "../core/messages/values.ts";
-import type { Transit } from "../core/ring/ring-steps.ts";
 import { plainEntry } from "../core/store/entry.ts";
 import type { PackedEntry } from "../core/store/packed-entry.ts";
 import { RecordReader } from "../core/store/packed-records.ts";

@@ -29,8 +29,8 @@ import {
   type Update,
   wantedPlace,
 } from "../messages/members.ts";
+import { compareTransit } from "../messages/transit.ts";
 import type { MembershipOptions } from "../options.ts";
-import { compareTransit } from "../ring/ring-steps.ts";
 import type { Zoned } from "../shared/zone-placement-rule.ts";
 import { UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
 import { outRecord } from "./departed-members.ts";

@@ -34,8 +34,8 @@ import {
   type Update,
 } from "../messages/members.ts";
 import type { PlaceRequest } from "../messages/requests.ts";
+import type { Transit } from "../messages/transit.ts";
 import type { MembershipOptions } from "../options.ts";
-import type { Transit } from "../ring/ring-steps.ts";
 import type { FormerMember } from "../shared/warm-start.ts";
 import type { DiscoveryResult, Effect, NodeIdentity, Now } from "../state-machine.ts";
 import { DiscoveryRunner } from "./discovery-runner.ts";

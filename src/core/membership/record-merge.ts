@@ -21,7 +21,7 @@ import {
   type Place,
   type RingState,
 } from "../messages/members.ts";
-import { compareTransit } from "../ring/ring-steps.ts";
+import { compareTransit } from "../messages/transit.ts";
 import type { FormerMember } from "../shared/warm-start.ts";
 
 /**

@@ -1,7 +1,7 @@
 // Membership (SWIM) messages that nodes exchange over their `gossip` connections.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
-import type { Transit } from "../ring/ring-steps.ts";
+import type { Transit } from "./transit.ts";
 
 export type Liveness = "alive" | "suspect" | "dead";
 

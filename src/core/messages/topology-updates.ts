@@ -5,10 +5,9 @@
 // nodes. So each update lists all suspect and dead members, and the client treats all other members as alive.
 
 import type { MemberId } from "../../base/ids.ts";
-import type { Ring } from "../ring/ring.ts";
-import { compareTransit } from "../ring/ring-steps.ts";
-import { isInTransit, type Liveness } from "./members.ts";
+import type { Liveness } from "./members.ts";
 import type { Topology, TopologyMember, TopologyUpdate } from "./replies.ts";
+import { compareTransit } from "./transit.ts";
 
 /** If a larger share of the members changed, the whole topology is sent, as an update would save little. */
 const CHANGED_SHARE_MAX = 0.5;
@@ -32,21 +31,6 @@ export function updateOf(before: Topology, topology: Topology): TopologyUpdate |
     members.filter(({ liveness }) => liveness === state).map(({ id }) => id);
   const [suspect, dead] = [those("suspect"), those("dead")];
   return { kind: "topologyUpdate", ringId, members: changed, gone, suspect, dead };
-}
-
-/**
- * The topology for a client of the previous release, which cannot compute an intermediate ring. It gets an
- * end that shares a quorum of each slot with the step, so that it can still list keys.
- */
-export function withoutSteps(topology: Topology, ring: Ring | undefined): Topology {
-  if (!topology.members.some(isInTransit)) return topology;
-  const end = ring?.ends && (ring.keepsQuorumsIn(ring.ends.last) ? ring.ends.last : ring.ends.first);
-  const members = (end?.members ?? []).map((member) => ({
-    ...topology.members.find(({ id }) => id === member.id)!,
-    ...member,
-    transit: undefined,
-  }));
-  return { ...topology, ringId: end?.id ?? "", members };
 }
 
 /** Applies a topology update, appending new members. Returns `before` itself if nothing changed. */

@@ -15,6 +15,7 @@
 // Only clients are refused. Peer requests belong to calls that were already admitted.
 // Source: Nichols and Jacobson, "Controlling queue delay", 2012; Maurer, "Fail at scale", 2015.
 
+import { YIELD_MS } from "../repair/copy-pacer.ts";
 import type { ClientHandle } from "../state-machine.ts";
 
 /**
@@ -22,8 +23,6 @@ import type { ClientHandle } from "../state-machine.ts";
  * waits in three queues, and still meets the default timeout. At twice this delay, heartbeats would time out.
  */
 export const TARGET_MS = 200;
-/** Background work slows down at this queueing delay. At 10 ms, a minor garbage collection would cause it. */
-export const YIELD_MS = 20;
 /**
  * Load shedding starts only when queueing delay stays above target this long. Short bursts pass, and clients
  * get several round trips to shrink their congestion windows first.

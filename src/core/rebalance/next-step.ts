@@ -6,9 +6,10 @@
 // the restart of a leaving member, and then takes effect in one step.
 
 import { isInRing, type MemberRecord, placed } from "../messages/members.ts";
+import { stepOf, type Transit } from "../messages/transit.ts";
 import { countSlots } from "../ring/count-slots.ts";
 import type { Ring } from "../ring/ring.ts";
-import { endMembersOf, spareOf, stepOf, type Transit } from "../ring/ring-steps.ts";
+import { endMembersOf, spareOf } from "../ring/ring-steps.ts";
 import type { RingPlan, RingStateChange } from "./ring-change.ts";
 
 /** The current ring, the ring of the plan, and the records of all members. */

@@ -6,9 +6,9 @@
 //   a call waits about as long behind a copy on any link or machine, and distance does not slow the copy.
 // - While either node has clients, the job takes only a *share* of the time: it pauses after each reply, for
 //   a multiple of the delay beyond the target. If they wait (`node/admission-control.ts`), all delay counts.
-// - That share is each job's own, so several jobs on shared cores can still take them all. A pre-copy protects
-//   no data, and also *backs off*: a further pause for each slot doubles while calls wait, and else decays.
-//   A late reply shows that calls wait too, because a node does not see its own wait for a core.
+// - That share is each job's own, so several jobs on shared cores can still take them all. A pre-copy
+//   protects no data, and also *backs off*: a further pause for each slot doubles while calls wait, and else
+//   decays. A late reply shows that calls wait too, because a node does not see its own wait for a core.
 //
 // With clients, the target depends on the expected size of the copy. A small copy or a comparison ends soon
 // even at a gentle pace, and its code is cold. Only a large copy is worth making calls wait.
@@ -16,8 +16,9 @@
 import { invariant } from "../../base/invariants.ts";
 import { SLOTS_MAX } from "../messages/limits.ts";
 import type { ClientLoad } from "../messages/replicas.ts";
-import { YIELD_MS } from "../node/admission-control.ts";
 
+/** Background work slows down at this queueing delay. At 10 ms, a minor garbage collection would cause it. */
+export const YIELD_MS = 20;
 /** A window has room for this many full pulls: one is answered, one travels and one is stored. */
 const PULLS_PER_WINDOW = 3;
 /** A smaller window would spend most of its time on round trips. A larger one would overfill replies. */

@@ -2,8 +2,8 @@
 // anti-entropy of many slots. One request to each source covers all of the job's slots, with one checksum for
 // each group of eight. Only the slots of groups that differ are then pulled and compared one by one.
 //
-// Invariant: a source confirms a group only if a pull of each of its slots would bring nothing. The source has
-// the asker's ring, may be copied from, and holds the same versions, floors and cleared versions.
+// Invariant: a source confirms a group only if a pull of each of its slots would bring nothing. The source
+// has the asker's ring, may be copied from, and holds the same versions, floors and cleared versions.
 
 import { type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { DigestQuery, DigestReply } from "../messages/replicas.ts";

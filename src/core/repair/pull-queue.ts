@@ -27,7 +27,7 @@ export class PullQueue {
   readonly answers = new Uint8Array(SLOT_COUNT);
   readonly inFlight: Asked[] = [];
   readonly check = new DigestCheck();
-  /** After this long without a reply, the source is silent. It doubles each time, so a slow one can answer. */
+  /** After this long without a reply, the source is silent. It doubles, so that a slow one can answer. */
   patienceMs = REPLICA_TIMEOUT_MS;
   /** `isUsable`: the member is reachable. `isMember`: the member may return, so it is worth waiting for. */
   isUsable = false;

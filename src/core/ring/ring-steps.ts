@@ -10,51 +10,17 @@
 // Source: single-server changes in Raft (Ongaro 2014, 4.1), for all slots together.
 // Rejected: joint quorums, for which every count of a majority would need two lists.
 
-import { allSlots, compareIds, type MemberId, SLOT_COUNT } from "../../base/ids.ts";
+import { allSlots, type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { MemberRecord } from "../messages/members.ts";
+import { isOutgoing, stepOf } from "../messages/transit.ts";
 import { rememberByLists } from "./memoize-list-pairs.ts";
 import { PreferenceListInterner } from "./preference-list-interner.ts";
 import type { PreferenceLists } from "./preference-lists.ts";
-import type { Ring, RingMember } from "./ring.ts";
 
 type List = readonly MemberId[];
-type WithTransit = Pick<RingMember, "transit">;
-
-export const TRANSIT_ROLES = ["entering", "moving", "leaving", "dead"] as const;
-
-/** What a member does in a change that takes steps. Members that the change leaves alone have none. */
-export interface Transit {
-  /** The number of steps that have been committed, from 1. */
-  readonly step: number;
-  readonly role: (typeof TRANSIT_ROLES)[number];
-  /** The member's zone and weight in the first ring. Its own fields have those of the last. */
-  readonly zone: string;
-  readonly weight: number;
-}
-
-/** The rings before and after a change. */
-export interface RingEnds {
-  readonly first: Ring;
-  readonly last: Ring;
-}
-
-/** The number of the step; 0 for an ordinary ring. */
-export function stepOf(members: readonly WithTransit[]): number {
-  return Math.max(0, ...members.map(({ transit }) => transit?.step ?? 0));
-}
-
-export function isOutgoing({ transit }: WithTransit): boolean {
-  return transit?.role === "leaving" || transit?.role === "dead";
-}
-
-/** A total order of members by their transits. One without sorts first. */
-export function compareTransit(a: WithTransit, b: WithTransit): number {
-  return compareIds(transitText(a), transitText(b));
-}
-
-/** The member's transit as text; "" for none. */
-export function transitText({ transit }: WithTransit): string {
-  return transit ? `${transit.step} ${transit.role} ${transit.weight} ${transit.zone}` : "";
-}
+type Member = Pick<MemberRecord, "id" | "zone" | "weight" | "transit">;
+/** Something of the rings before and after a change. */
+export type Ends<T> = Readonly<Record<"first" | "last", T>>;
 
 /** How many of that many replicas a quorum can do without. */
 export function spareOf(copies: number): number {
@@ -66,9 +32,9 @@ export function spareOf(copies: number): number {
  * fewer members than a quorum of `copies`.
  */
 export function endMembersOf(
-  members: readonly RingMember[],
+  members: readonly Member[],
   copies: number,
-): Record<keyof RingEnds, readonly RingMember[]> | undefined {
+): Ends<readonly Member[]> | undefined {
   const first = members
     .filter(({ transit }) => transit?.role !== "entering")
     .map(({ id, transit, ...own }) => ({ id, zone: (transit ?? own).zone, weight: (transit ?? own).weight }));
@@ -80,8 +46,8 @@ export function endMembersOf(
 
 /** Returns each slot's replicas in the members' step, and its owner as an index into `members`. */
 export function computeSteppedLists(
-  ends: RingEnds,
-  { members, copies }: Pick<Ring, "members" | "copies">,
+  ends: Ends<{ preferenceList(slot: Slot): List }>,
+  { members, copies }: { readonly members: readonly Member[]; readonly copies: number },
 ): PreferenceLists & { readonly owners: Uint16Array } {
   const byId = new Map(members.map((member, index) => [member.id, { ...member, index }]));
   const rules = {
@@ -108,7 +74,7 @@ export function computeSteppedLists(
 function exchanged(
   first: List,
   last: List,
-  { copies, count, memberOf }: { copies: number; count: number; memberOf(id: MemberId): RingMember },
+  { copies, count, memberOf }: { copies: number; count: number; memberOf(id: MemberId): Member },
 ): List {
   const coming = last.filter((id) => !first.includes(id));
   const going = first.filter((id) => !last.includes(id));

@@ -17,18 +17,12 @@ import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hashing/hash.ts";
 import { allSlots, compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/text/string-interning.ts";
+import { stepOf, type Transit, transitText } from "../messages/transit.ts";
 import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
 import { rememberByLists } from "./memoize-list-pairs.ts";
 import type { ListCount } from "./preference-list-interner.ts";
 import { computePreferenceLists, type PreferenceLists } from "./preference-lists.ts";
-import {
-  computeSteppedLists,
-  endMembersOf,
-  type RingEnds,
-  stepOf,
-  type Transit,
-  transitText,
-} from "./ring-steps.ts";
+import { computeSteppedLists, type Ends, endMembersOf } from "./ring-steps.ts";
 import { computeSlotTable } from "./slot-owners.ts";
 import { slotsWith } from "./slots-with.ts";
 import { computeCaps, computeShares, type Shares } from "./weighted-shares.ts";
@@ -78,7 +72,7 @@ export class Ring {
   /** Each preference list once. A small cluster has a few dozen. */
   readonly distinctLists: readonly Readonly<ListCount>[];
   /** Set if this is an intermediate ring. */
-  readonly ends: RingEnds | undefined;
+  readonly ends: Ends<Ring> | undefined;
   readonly #indexes: ReadonlyMap<string, number>;
   /** Each slot's owner, as an index into `members`. */
   readonly #owners: Uint16Array;

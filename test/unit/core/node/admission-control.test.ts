@@ -4,8 +4,8 @@ import {
   CALM_MS,
   STANDING_MS,
   TARGET_MS,
-  YIELD_MS,
 } from "../../../../src/core/node/admission-control.ts";
+import { YIELD_MS } from "../../../../src/core/repair/copy-pacer.ts";
 
 const frameOf = (waitedMs: number, client = 1, count = 1) => ({ client, count, waitedMs });
 

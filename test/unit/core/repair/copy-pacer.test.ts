@@ -87,7 +87,7 @@ test.each([
   },
 );
 
-/** The pauses of a pre-copy after replies of 100 small slots, each of which comes when the last pause ends. */
+/** The pauses of a pre-copy after replies of 100 small slots, each of which comes as the last pause ends. */
 function pausesOf(replies: readonly Partial<PacedReply>[]): number[] {
   const pacer = new CopyPacer(12_288, { isDeferrable: true });
   return replies.map((reply) => {

@@ -4,8 +4,9 @@ import fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { Hashes } from "../../../../src/base/hashing/hash.ts";
 import { allSlots, type MemberId } from "../../../../src/base/ids.ts";
+import { TRANSIT_ROLES, type Transit } from "../../../../src/core/messages/transit.ts";
 import { Ring, type RingMember, ringParameters } from "../../../../src/core/ring/ring.ts";
-import { endMembersOf, spareOf, TRANSIT_ROLES, type Transit } from "../../../../src/core/ring/ring-steps.ts";
+import { endMembersOf, spareOf } from "../../../../src/core/ring/ring-steps.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { budget } from "../../../support/budget.ts";
 
