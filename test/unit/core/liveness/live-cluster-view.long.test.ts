@@ -54,7 +54,7 @@ describe("LiveClusterView", () => {
     cluster.answer(cluster.set("a", "k", "kept"));
     const view = cluster.start("b", { probationMs: 60_000 }).view as LiveClusterView;
     cluster.run(2_000);
-    cluster.isLost = (_from, _to, kind) => kind === "pulledSlots";
+    cluster.isLost = (_from, _to, kind) => kind === "pulledSlots" || kind === "digestReply";
 
     cluster.input("a", { kind: "leave" });
     cluster.runUntil(() => view.hasLeft("a" as MemberId));
