@@ -48,25 +48,23 @@ test.for([
   const outdatedAt = async (name: string) => Object.values((await cluster.status(name)).lacking).flat();
   const first = ["node-1", "node-2"];
   const last = ["node-3", "node-4"];
-  const rateLimit = () =>
-    cache.rateLimit("bucket", { limit: 1, per: "1d", burst: 9 }).then(
-      ({ remaining }) => remaining,
-      ({ code }) => code,
-    );
+  const rateLimit = async () =>
+    (await cache.rateLimit("bucket", { limit: 1, per: "1d", burst: 9 })).remaining;
 
-  expect(await rateLimit()).toBe(isUpgrade ? "ERR_UNSUPPORTED" : 8);
+  expect(await rateLimit()).toBe(8);
   await expectFeaturesToWork(cache);
   for (const name of first) await replace(name, to);
-  // Among nodes of this release alone, a fifth would join in steps.
-  last.push((await cluster.add()).name);
+  // The joiner is of the present build. Among such nodes alone, it would join in steps.
+  const joiner = await cluster.add();
+  if (!isUpgrade) last.push(joiner.name);
   await cluster.untilSafe({ timeoutMs: 180_000 });
   await look("a node has joined");
   expect(await outdatedAt(isUpgrade ? "node-1" : "node-3")).toEqual(isUpgrade ? last : first);
-  expect(await rateLimit()).toBe("ERR_UNSUPPORTED");
+  expect(await rateLimit()).toBe(7);
   await expectFeaturesToWork(cache);
   for (const name of last) await replace(name, to);
   expect(await outdatedAt("node-1")).toEqual([]);
-  expect(await rateLimit()).toBe(isUpgrade ? 8 : "ERR_UNSUPPORTED");
+  expect(await rateLimit()).toBe(6);
   await expectFeaturesToWork(cache);
   await look("at the end", "end");
 

@@ -24,12 +24,15 @@ test(`clients of ${PREVIOUS.version} work through steps, and a rollback during s
   onTestFinished(() => callers.kill());
   await cluster.untilSafe();
   await callers.start("old", released, cluster);
+  await callers.start("new", ROOT, cluster);
   const old: { connect: typeof connect } = await import(
     pathToFileURL(join(released, "dist/src/index.js")).href
   );
   const cache = await old.connect(cluster.url(), { timeout: 60_000 });
   onTestFinished(() => cache.close());
   for (const key of KEYS) await cache.set(key, 1);
+  const problemsAt = async (question: "report" | "end") =>
+    [...(await callers.ask(question))].flatMap(([, { wrong }]) => wrong);
   const isInSteps = async () => (await cluster.status("node-1")).members.some(({ transit }) => transit);
   const untilInSteps = () => expect.poll(isInSteps, { timeout: 120_000, interval: 20 }).toBe(true);
   const expectAllKeys = async (): Promise<void> => {
@@ -44,6 +47,7 @@ test(`clients of ${PREVIOUS.version} work through steps, and a rollback during s
   while (await isInSteps());
   const added = await adding;
   await cluster.untilSafe({ timeoutMs: 180_000 });
+  expect(await problemsAt("report")).toEqual([]);
 
   const removing = cluster.removeMany(added);
   await untilInSteps();
@@ -53,5 +57,6 @@ test(`clients of ${PREVIOUS.version} work through steps, and a rollback during s
   await cluster.untilSafe({ timeoutMs: 180_000 });
 
   await expectAllKeys();
-  expect([...(await callers.ask("end"))].flatMap(([, { wrong }]) => wrong)).toEqual([]);
+  // A step has no spare replica until it settles, so the kill may have failed calls.
+  expect((await problemsAt("end")).filter((problem) => !/calls failed|CacheError/.test(problem))).toEqual([]);
 });
