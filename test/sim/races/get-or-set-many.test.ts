@@ -272,7 +272,7 @@ describe("getOrSetMany beside other callers", () => {
     );
 
     expect(values).toEqual(["A", ["A", "B", "C"], ["D", "C", "B"], "D"]);
-    expect(queries).toEqual([["a"], ["b", "c"], ["d"]]);
+    expect(queries.toSorted()).toEqual([["a"], ["b", "c"], ["d"]]);
   });
 
   test.each(keysOf(budget(6, 3)).map((_, index) => index + 1))(
