@@ -368,9 +368,11 @@ export class OrderedCalls {
    */
   #pauseMsOf(call: OrderedCall, error: CacheError): number {
     if (!isRemoval(call.step) || !isTransient(error) || call.phase === "failing") return 0;
+    const { startMs } = this.#waiting.limitOf(call);
+    // Earlier calls store nothing during an outage, so the pauses of a key's removals must not add up.
+    const storedMs = Math.min(this.#turnMsOf(call), Math.max(startMs, this.#driver.core.outageSinceMs));
     // One pause covers all parts of a bulk call.
-    const sinceMs = call.priority === "bulk" ? this.#waiting.limitOf(call).startMs : this.#turnMsOf(call);
-    return sinceMs + 2 * CLOCK_ERROR_MS - this.#driver.nowMs();
+    return (call.priority === "bulk" ? startMs : storedMs) + 2 * CLOCK_ERROR_MS - this.#driver.nowMs();
   }
 
   async #endAfter(pauseMs: number, call: OrderedCall, result: CallResult): Promise<void> {

@@ -93,6 +93,30 @@ test("getOrSet does not join a load that began before its client's delete, in an
   expect(values).toEqual(["old", "new"]);
 });
 
+test.each(Object.keys(REMOVALS))(
+  "getOrSet loads at once in an outage, when %s removes its key 250 times a second",
+  async (name) => {
+    const { world, own, wait } = await startScene();
+    await own((cache) => cache.set("v:k", "old", TAGGED));
+    for (const { id } of world.running) world.crash(id);
+    await own((cache) => cache.get("v:k").catch(() => undefined));
+    await wait(4_000);
+
+    const tookMs = await own(async (cache) => {
+      const calls: Promise<number>[] = [];
+      for (let count = 0; count < 250; count++) {
+        REMOVALS[name]!(cache).catch(() => undefined);
+        const startMs = world.nowMs;
+        calls.push(cache.getOrSet("v:k", () => 1, TAGGED).then(() => world.nowMs - startMs));
+        await sleep(4);
+      }
+      return Promise.all(calls);
+    });
+
+    expect(Math.max(...tookMs)).toBeLessThan(250);
+  },
+);
+
 describe.each(Object.keys(REMOVALS))("%s that times out", (name) => {
   const isRepeated = (cache: Cache) => REMOVALS[name]!(cache).catch(({ details }) => details.isRepeated);
   const PATIENT = { timeout: 20_000 };
