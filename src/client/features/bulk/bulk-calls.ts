@@ -1,5 +1,6 @@
 // The calls of `Cache` on many keys. `cache.ts` documents them.
 
+import { isWithin } from "../../../base/keys/nested-names.ts";
 import { isReservedKey } from "../../../base/keys/redis-key-encoding.ts";
 import { checkMany, listablePrefixes } from "../../calls/acl-checks.ts";
 import {
@@ -96,10 +97,13 @@ export class BulkCalls {
       if (this.#driver.isClosed) await this.#context.rejectClosed();
       const timeoutMs = this.#context.timeoutOf(given);
       await this.#awaitWrites(prefix, given);
-      for (const part of listablePrefixes(this.#context.caller(), prefix)) {
+      const parts = listablePrefixes(this.#context.caller(), prefix);
+      for (const [index, part] of parts.entries()) {
+        // A user may have grants for both a namespace and those within it.
+        const listed = parts.slice(0, index);
         for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
           for (const key of page) {
-            if (isReservedKey(key)) continue;
+            if (isReservedKey(key) || listed.some((each) => isWithin(key, each))) continue;
             yield this.#context.ownKey(key);
             signal?.throwIfAborted();
           }

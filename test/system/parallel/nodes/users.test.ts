@@ -28,6 +28,7 @@ const USERS = [
   ),
   { name: "app", classes: ["read", "write", "delete"], prefixes: ["a:", "b:"] },
   { name: "tenant", classes: ["read", "write", "delete"], prefixes: ["%ns/acme:"] },
+  { name: "nested", classes: ["read"], prefixes: ["%ns/corp:", "%ns/corp/"] },
 ] as const;
 
 function nameOf(commandClass: CommandClass, prefix: string): string {
@@ -229,6 +230,15 @@ describe("Users of the SDK", () => {
       expect(await outcomeOf(other.get("k"))).toBe("forbidden");
     await nested.clear();
     expect(await nested.has("k")).toBe(false);
+  });
+
+  test("list a nested key once if they have grants for both its namespace and the parent", async () => {
+    const [cache, parent] = [await connectAs("nested"), admin.namespace("corp")];
+
+    await Promise.all([parent.set("k", 1), parent.namespace("eu").set("k", 2)]);
+
+    await expectListed(() => cache.keys(), ["%ns/corp/eu:k", "%ns/corp:k"]);
+    await parent.clear();
   });
 
   test("are refused with a wrong secret, a wrong name, or the cluster's secret, all in the same words", async () => {
