@@ -83,7 +83,7 @@ export class Snapshots {
   #failuresTotal = 0;
   /** Whether the last snapshot failed. */
   #hasFailed = false;
-  /** The disk's free bytes when the last snapshot began. */
+  /** The disk's free bytes when the last snapshot began or failed, whichever is less. */
   #roomBytes = 0;
   /** Why the last snapshot failed, or its journal was given up. */
   #problem: string | undefined;
@@ -340,6 +340,8 @@ export class Snapshots {
       });
     } catch (error) {
       if (isStopping()) throw new Error(STOPPING);
+      // Another program may have filled the disk meanwhile.
+      this.#roomBytes = Math.min(this.#roomBytes, await this.#freeBytes());
       const failure = folderError(this.#folder.path, error);
       this.#failed(failure);
       throw failure;

@@ -178,6 +178,24 @@ test("a snapshot follows a journal that a full disk has stopped, and is repeated
     .toEqual({ writtenTotal: 2, failuresTotal: 1 });
 });
 
+test("a snapshot during which another program fills the disk is repeated once the room is back", async () => {
+  const node = await running();
+  const disk = { bavail: 1_000, bsize: 4_096 };
+  vi.spyOn(fs, "statfs").mockResolvedValue(disk as never);
+  applyFsSpies();
+  vi.spyOn(DataFolder.prototype, "add").mockImplementationOnce(() => {
+    disk.bavail = 0;
+    return Promise.reject(Object.assign(new Error("full"), { code: "ENOSPC" }));
+  });
+
+  await expect(node.snapshots.write()).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
+  disk.bavail = 1_000;
+
+  await expect
+    .poll(() => node.snapshots.status, { timeout: 20_000 })
+    .toEqual({ writtenTotal: 2, failuresTotal: 1 });
+});
+
 test("open loads only the unchanged entries after a crash, and again after a second one", async () => {
   const node = await running();
   changeAllButOne(node);
