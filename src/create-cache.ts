@@ -110,8 +110,9 @@ async function openCache(
   const backend = await openBackend(settings);
   const driver = new ClientDriver(backend.client, hashes, backend.dial);
   const close = () => driver.close().finally(() => backend.release());
-  if (settings.client.lazy === true) driver.firstConnection.connectInBackground();
-  else if (!(await maybeConnect(driver))) {
+  const { firstConnection } = driver;
+  if (settings.client.lazy === true) firstConnection.connectInBackground();
+  else if (!(await maybeConnect(driver)) && ("node" in settings || !(await firstConnection.awaitStart()))) {
     const error = driver.connectError();
     if (error.code !== "ERR_UNREACHABLE") {
       await close();

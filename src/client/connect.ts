@@ -33,8 +33,7 @@ export async function connectDriver(target: unknown, options: unknown): Promise<
   const driver = new ClientDriver(resolved, await loadHashes());
   if (resolved.isLazy) driver.firstConnection.connectInBackground();
   if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return driver;
-  // A node that answers without a ring is starting.
-  if (driver.core.connected.length > 0 && (await driver.ready(resolved.connectTimeoutMs))) return driver;
+  if (await driver.firstConnection.awaitStart()) return driver;
   const error = withStartAdvice(driver.connectError(), driver.core);
   await driver.close();
   throw error;

@@ -51,6 +51,11 @@ export class FirstConnection {
     return isReady;
   }
 
+  /** Waits for a further `connectTimeout` if a node answers without a ring, because it is starting. */
+  async awaitStart(): Promise<boolean> {
+    return this.#core.connected.length > 0 && this.ready(this.#options.connectTimeoutMs);
+  }
+
   /** Whether all seeds refused this client. With the option `lazy`, any failure of a seed counts. */
   #hasFailed(): boolean {
     const { connected, failures } = this.#core;

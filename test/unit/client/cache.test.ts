@@ -8,6 +8,7 @@ import { connect } from "../../../src/client/connect.ts";
 import { wallMsOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { Failure } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
+import { createCache } from "../../../src/create-cache.ts";
 import { IS_QUICK_TIER } from "../../support/budget.ts";
 import { closedAddress, NO_SUCH_HOST } from "../../support/closed-address.ts";
 import { FakeCluster, type FakeClusterOptions } from "./fake-node.ts";
@@ -1073,16 +1074,28 @@ describe("connect", () => {
     expect(error.message).toContain("not part of a ring yet");
   });
 
-  test("connect waits past its timeout for a node that answers and is still starting", async () => {
+  test.each([
+    ["connect", (url: string) => connect(url, { connectTimeout: 2_000 })],
+    [
+      "createCache",
+      (url: string) => {
+        vi.stubEnv("RINGHOLD_URL", url);
+        return createCache({ connectTimeout: 2_000 }).finally(() => vi.unstubAllEnvs());
+      },
+    ],
+  ])("%s waits past its timeout for a node that answers and is still starting", async (_, open) => {
     const cluster = await startCluster({ nodes: 1 });
     cluster.hasRing = false;
 
-    const connecting = connect(cluster.url, { connectTimeout: 2_000 });
-    await new Promise((resolve) => setTimeout(resolve, 2_100));
+    const hadRing = open(cluster.url).then((cache) => {
+      const { hasRing } = cluster;
+      return cache.close().then(() => hasRing);
+    });
+    await new Promise((resolve) => setTimeout(resolve, 2_500));
     cluster.hasRing = true;
     cluster.nodes[0]!.pushTopology();
 
-    await expect(connecting.then((cache) => cache.close())).resolves.toBeUndefined();
+    expect(await hadRing).toBe(true);
   });
 
   test("connect rejects, and does not throw, for bad options", async () => {
