@@ -5,6 +5,7 @@ import type { Hashes } from "../../../src/base/hashing/hash.ts";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { LiveClusterView } from "../../../src/core/liveness/live-cluster-view.ts";
+import { PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
 import type { NodeCoreInput } from "../../../src/core/options.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
@@ -20,6 +21,16 @@ function started(names: readonly string[], over: Partial<NodeCoreInput> = {}): M
   return MiniCluster.settled(hashes, names, over);
 }
 
+/** A cluster whose changes take one step, because each node takes a peer for the previous release. */
+function startedWithoutSteps(names: readonly string[]): MiniCluster {
+  const cluster = started(names);
+  for (const name of names) {
+    const member = (name === "n3" ? "n1" : "n3") as MemberId;
+    cluster.input(name, { kind: "link", member, path: "gossip", isUp: true, protocol: PROTOCOL_MIN });
+  }
+  return cluster;
+}
+
 function statusOf(cluster: MiniCluster, name: string) {
   return cluster.nodes.get(name)!.core.status(cluster.now);
 }
@@ -32,7 +43,7 @@ const FOUR = ["n1", "n2", "n3", "n4"];
 
 describe("a change of the ring", () => {
   test("entries on two former replicas survive a return to the earlier ring", () => {
-    const cluster = started(FOUR);
+    const cluster = startedWithoutSteps(FOUR);
     const first = cluster.nodes.get("n1")!.core;
     const before = first.view.ring!;
     const joined = Ring.build(
@@ -73,7 +84,7 @@ describe("a change of the ring", () => {
   });
 
   test("a member that learns of a change in parts keeps its slots of both rings", () => {
-    const cluster = started(["n1", "n2", "n3", "n4", "n5"]);
+    const cluster = startedWithoutSteps(["n1", "n2", "n3", "n4", "n5"]);
     const keys = Array.from({ length: 1_500 }, (_, index) => `key${index}`);
     for (const key of keys) cluster.answer(cluster.set("n1", key, "v"));
     cluster.run(1_000);

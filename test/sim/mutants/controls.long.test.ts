@@ -18,7 +18,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "forgotten-first": 5,
   "lasting-lease": 3,
   "early-ack": 4,
-  "wall-clock-locks": 3,
+  "hasty-steps": 2,
   "hasty-replica": 5,
   "hasty-copies": 74,
   "no-refusal": 2,
