@@ -47,7 +47,7 @@ test(`gets with few sets ${CONDITIONS}`, { tags: "soak" }, () => {
 });
 
 // A few writes would time out if a set conflicted on the fast path just then, or if the wait jumped from
-// zero, so that a node seemed frozen. Even so, a call is late in about one seed of 60.
+// zero, so that a node seemed frozen. Even so, calls are late in about one seed of three.
 test("deletes and increments of popular keys succeed when the wait for a core jumps from 6 to 75 ms", () => {
   const fleet = new Fleet({ alpha: 1.3, mix: { get: 65, delete: 22, increment: 13 } }, { seed: 1, hashes });
   fleet.waitForCores(6);
