@@ -4,7 +4,6 @@ export { type Applied, CacheError, type ErrorCode, type ErrorDetails } from "./b
 export type { Cache, KeyLocation } from "./client/cache.ts";
 export type {
   CallOptions,
-  CompareAndSetOptions,
   DeleteOptions,
   ElectionOptions,
   IncrementOptions,

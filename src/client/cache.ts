@@ -12,7 +12,6 @@ import { TRACED_CALLS } from "../base/traced-calls.ts";
 import type { CollectionKind } from "../core/collections/collection-format.ts";
 import {
   type CallOptions,
-  type CompareAndSetOptions,
   checkKey,
   checkOptions,
   checkPrefix,
@@ -227,9 +226,9 @@ export class Cache<V = unknown> {
   set<T extends V = V, Given extends [V] = [T]>(
     key: string,
     value: Given[0],
-    options?: SetOptions | CompareAndSetOptions | Ttl,
+    options?: SetOptions | Ttl,
   ): Promise<boolean> {
-    return this.#writes.set(key, value, options as SetOptions);
+    return this.#writes.set(key, value, options);
   }
 
   /**

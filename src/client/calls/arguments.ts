@@ -67,7 +67,7 @@ export interface WriteOptions extends CallOptions {
 /** Options of `Cache.delete`. */
 export interface DeleteOptions extends WriteOptions {
   /** Delete only if the entry still has this version (see `getEntry`). `undefined` is refused. */
-  readonly ifVersion?: number;
+  readonly ifVersion?: number | undefined;
 }
 
 /** Milliseconds, or a string such as `"30s"`, `"5m"`, `"2h"`. */
@@ -118,15 +118,7 @@ export interface SetOptions extends WriteOptions, KeepOptions {
    * Compare-and-set: store only when the entry has this version (see `getEntry`). `undefined` is refused,
    * unless `ifAbsent` is true.
    */
-  readonly ifVersion?: number;
-}
-
-/** The options of a compare-and-set on a key that may be absent. */
-export interface CompareAndSetOptions extends Omit<SetOptions, "ifAbsent" | "ifVersion"> {
-  /** The entry's version; `undefined` if the key was absent. */
-  readonly ifVersion: number | undefined;
-  /** Whether the key was absent. */
-  readonly ifAbsent: boolean;
+  readonly ifVersion?: number | undefined;
 }
 
 export interface IncrementOptions extends WriteOptions {

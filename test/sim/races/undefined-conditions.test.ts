@@ -7,14 +7,10 @@ import { startScene } from "./client-scene.ts";
 const ifVersion = undefined as number | undefined;
 
 test.each<[string, string, (cache: Cache) => Promise<unknown>]>([
-  // @ts-expect-error The types refuse it too.
   ["set", "ifAbsent", (cache) => cache.set("k", "new", { ifVersion })],
-  // @ts-expect-error
   ["set with keepTtl", "ifAbsent", (cache) => cache.set("k", "new", { ifVersion, keepTtl: true })],
-  // @ts-expect-error
   ["set with ifPresent", "ifAbsent", (cache) => cache.set("k", "new", { ifVersion, ifPresent: true })],
   ["set with ifAbsent: false", "ifAbsent", (cache) => cache.set("k", "new", { ifVersion, ifAbsent: false })],
-  // @ts-expect-error
   ["delete", "ifAbsent", (cache) => cache.delete("k", { ifVersion })],
   // @ts-expect-error
   ["take", "Unknown option", (cache) => cache.take("k", { ifVersion })],
