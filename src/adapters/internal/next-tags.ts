@@ -13,6 +13,8 @@ const KEY_CHARACTERS_MAX = 200;
 /** Ringhold's limit on the tags of an entry. The revalidation times of further ones are still checked. */
 const TAGS_MAX = 64;
 
+/** Further rebuilds wait their turn. Each takes three calls, and thousands at once would time out. */
+const REBUILDS_MAX = 50;
 /** A rebuilt record only saves reads of the index, and every path has a tag of its own. */
 const REBUILT = Object.freeze({ ifAbsent: true, ttl: "7d", evictLast: false, pinned: false } as const);
 
@@ -115,8 +117,11 @@ export class TagRecords {
       tags.map((tag) => this.#nameOf(tag)),
       options,
     );
-    const records = await Promise.all(tags.map((tag, index) => found[index] ?? this.#rebuild(cache, tag)));
-    return new Map(tags.map((tag, index) => [tag, records[index]]));
+    const records = new Map(tags.map((tag, index) => [tag, found[index]]));
+    const missing = tags.filter((_, index) => found[index] === undefined);
+    const rebuild = async (tag: string) => records.set(tag, await this.#rebuild(cache, tag));
+    while (missing.length > 0) await Promise.all(missing.splice(0, REBUILDS_MAX).map(rebuild));
+    return records;
   }
 
   async #rebuild(cache: Cache, tag: string): Promise<TagRecord> {

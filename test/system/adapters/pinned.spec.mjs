@@ -60,7 +60,7 @@ test("Sessions, counters and the records of invalidated tags outlast cached valu
   }
 
   expect(await cache.has("control")).toBe(false);
-  expect((await cache.getMany(kept)).map((value) => value !== undefined)).toEqual(Array(5).fill(true));
+  expect((await cache.getMany(kept)).map((value) => value !== undefined)).toEqual(Array(6).fill(true));
 });
 
 test.each([
