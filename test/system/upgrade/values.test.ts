@@ -41,7 +41,9 @@ describe.each([false, true])("With records: %s, the previous release and the cur
       const value = count === 1 ? one : new Array(count).fill(one);
       const [theirs, ours] = [encoded(released, value, useRecords), encoded(current, value, useRecords)];
       if (theirs instanceof Error) {
-        expect(ours).toBeInstanceOf(Error);
+        // The previous release also refuses an empty instance within a value.
+        if (!/value\S.* is an instance without public fields/s.test(theirs.message))
+          expect(ours).toBeInstanceOf(Error);
         return;
       }
       const { format, bytes } = ours as current.EncodedValue;
