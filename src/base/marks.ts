@@ -4,6 +4,8 @@
 export type Mark =
   | "reads reported to a pre-copying node"
   | "stop waits for a joining node"
+  | "stop waits for a copying member"
+  | "ring change held back by a stop"
   | "snapshots merged during a stuck copy"
   | "eviction waits for snapshots"
   | "kept place in a queued member table"

@@ -16,6 +16,17 @@ export const REGRESSIONS: Readonly<
     seed: 1,
     fault: "writes expired behind one slow round of their key, and their retries came too late",
   },
+  "ring change held back by a stop": {
+    scenario: "faulty-steps",
+    seed: 270109001,
+    fault:
+      "all nodes stopped during a ring change, and those still copying lost their sources and their writes",
+  },
+  "stop waits for a copying member": {
+    scenario: "faulty-steps",
+    seed: 29,
+    fault: "all nodes stopped, and the sources exited before a copying member could finish",
+  },
   "stop waits for a joining node": {
     scenario: "zombie",
     seed: 35022,

@@ -5,6 +5,7 @@
 // This file applies them to this node's record whenever their inputs change.
 
 import type { MemberId } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
@@ -40,6 +41,8 @@ export interface RingLifecycleParts {
 
 /** Moves this node through its ring states. */
 export class RingLifecycle {
+  /** Whether this node commits no ring change, because all nodes may be stopping. */
+  isFrozen = false;
   readonly #parts: RingLifecycleParts;
   /** The requested evictions that are still waiting. */
   readonly #toEvict = new Set<MemberId>();
@@ -104,7 +107,8 @@ export class RingLifecycle {
     const next = ownNextState(view);
     if (next !== undefined) this.#enter(next, now);
     const changes = changesToEnact(view);
-    if (changes.length > 0) {
+    mark("ring change held back by a stop", changes.length > 0 && this.isFrozen);
+    if (changes.length > 0 && !this.isFrozen) {
       cluster.membership.commitRingChange(changes, now, outbox.effects);
       cluster.refresh(now);
     } else if (next === undefined) {
