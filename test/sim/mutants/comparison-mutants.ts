@@ -47,7 +47,7 @@ export const COMPARISON_MUTANTS: readonly Control[] = [
         message.kind === "digestReply" ? { ...message, same: message.same.map(() => 0xff) } : message,
       ),
     },
-    scenario: "ring-changes",
+    scenario: "faulty-steps",
     catches: STALE,
   },
   {

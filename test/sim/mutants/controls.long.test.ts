@@ -57,7 +57,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "unlisted-versions": 39,
   "empty-histories": 2,
   "lone-witness": 2,
-  "unchecked-digests": 16,
+  "unchecked-digests": 8,
   "unjournaled-writes": 2,
   "unannounced-cutoffs": 10,
   "ever-warm": 2,
