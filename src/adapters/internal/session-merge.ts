@@ -7,6 +7,7 @@
 // 3. A change does not bring back what another request removed, because that may have been a logout.
 
 import type { SessionData } from "express-session";
+import { isRecord } from "../../base/is-record.ts";
 
 /** Cookies expire on whole seconds. `originalMaxAge` drifts by less, as express-session recomputes it. */
 const COOKIE_RESOLUTION_MS = 1_000;
@@ -57,10 +58,6 @@ function hasConflict(versions: Versions<unknown>): boolean {
 
 function isRemoved(value: unknown): boolean {
   return value === undefined || value === null;
-}
-
-function isRecord(value: unknown): value is object {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function fieldOf({ base, own, stored }: Versions<unknown>, name: string): Versions<unknown> {
