@@ -18,7 +18,7 @@ import { createStorage } from "unstorage";
 import { afterAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { isPrevious } from "./support.mjs";
 
-const root = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
+const root = await connect(process.env.RINGHOLD_URL);
 afterAll(() => root.close());
 vi.spyOn(process, "emitWarning").mockImplementation(() => {});
 const REFUSED = { code: "ERR_INVALID_OPTION" };

@@ -20,7 +20,7 @@ const { default: Fastify } = await import(
 
 const HOUR = 3_600_000;
 const secret = "a secret of at least thirty-two characters";
-const cache = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
+const cache = await connect(process.env.RINGHOLD_URL);
 const undo = [() => cache.close()];
 afterAll(async () => {
   for (const step of undo.reverse()) await step();
@@ -65,7 +65,7 @@ describe.each([
   const servers = [];
   beforeAll(async () => {
     for (const _ of [1, 2, 3]) {
-      const client = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
+      const client = await connect(process.env.RINGHOLD_URL);
       undo.push(() => client.close());
       servers.push(await start(new RingholdStore({ cache: client, prefix: `${kind}:`, touchAfter: 0 })));
     }

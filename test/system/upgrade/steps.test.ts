@@ -28,7 +28,7 @@ test(`clients of ${PREVIOUS.version} work through steps, and a rollback during s
   const old: { connect: typeof connect } = await import(
     pathToFileURL(join(released, "dist/src/index.js")).href
   );
-  const cache = await old.connect(cluster.url(), { timeout: 60_000 });
+  const cache = await old.connect(cluster.url());
   onTestFinished(() => cache.close());
   for (const key of KEYS) await cache.set(key, 1);
   const problemsAt = async (question: "report" | "end") =>

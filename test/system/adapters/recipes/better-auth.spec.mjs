@@ -6,7 +6,7 @@ import { connect } from "ringhold";
 import { secondaryStorage } from "ringhold/better-auth";
 import { afterAll, expect, test } from "vitest";
 
-const cache = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
+const cache = await connect(process.env.RINGHOLD_URL);
 afterAll(() => cache.close());
 const otherProcess = secondaryStorage(cache);
 

@@ -30,7 +30,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import { hasMariaDb, hasPostgres, startMariaDb, startPostgres } from "./databases.mjs";
 import { MYSQL_COLUMNS, POSTGRES_COLUMNS, SQLITE_COLUMNS } from "./drizzle-columns.mjs";
 
-const cache = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
+const cache = await connect(process.env.RINGHOLD_URL);
 const [mariaDb, postgres] = await Promise.all([hasMariaDb && startMariaDb(), hasPostgres && startPostgres()]);
 afterAll(() => Promise.all([cache.close(), postgres.stop?.(), mariaDb.stop?.()]));
 const folder = mkdtempSync(join(tmpdir(), "ringhold-drizzle-"));
@@ -673,7 +673,7 @@ test.each([
   writeFileSync(
     file,
     `${imports.join("")}
-    connect(process.env.RINGHOLD_URL, { timeout: 10_000 }).then(async (cache) => {
+    connect(process.env.RINGHOLD_URL).then(async (cache) => {
       const db = trackWrites(drizzle(":memory:", { cache: queryCache(cache) }));
       await db.run("create table users as select 1 as id");
       const select = () => db.select().from(sqliteTable("users", { id: integer() })).$withCache();

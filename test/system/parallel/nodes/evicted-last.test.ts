@@ -13,7 +13,7 @@ beforeAll(async () => {
   const nodes = await startThree({ ...PATIENT_NODE, memory: "4mb" });
   // This node has no copy of some keys, and forwards their commands.
   const fourth = await start({ ...PATIENT_NODE, memory: "4mb", join: new URL(nodes[0]!.url).host });
-  cache = await connect(nodes[0]!.url, { timeout: 60_000 });
+  cache = await connect(nodes[0]!.url);
   redis = new Redis(`redis://${fourth.redisAddress}`);
 });
 
