@@ -40,7 +40,7 @@ export function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
   // A connection that uses WATCH or client-side caching cannot share a commit with other connections.
   const mayShare = keys.length > 0 && atomic.watched.size === 0 && withoutGuard(atomic.keyspace) === keyspace;
   const groups = mayShare ? (edits.groups as Map<string, Job[]>) : undefined;
-  const name = JSON.stringify([keys, atomic.valuesMax, atomic.confirmsReads]);
+  const name = JSON.stringify([keys, atomic.confirmsReads]);
   return new Promise((resolve, reject) => {
     const job = { atomic, resolve, reject } as Job;
     const waiting = groups?.get(name);
@@ -155,7 +155,7 @@ class GroupCommit {
       endMs = Math.min(endMs, monotonicMs() + BATCH_MS_MAX);
       if (monotonicMs() > endMs) break;
     }
-    // After a failed read, fail the whole batch now, so that its other jobs do not each repeat that read.
+    // Fail the whole batch now, so that its other jobs do not each repeat a failed read.
     if (view.failure !== undefined) this.#count = jobs.length;
     this.#written = [...view.writeSet.keys()];
     this.#used = [...new Set([...this.#written, ...view.observed.keys()])];
@@ -174,7 +174,7 @@ class GroupCommit {
     const isTooLarge =
       outcome.kind === "several" || (outcome.kind === "failed" && outcome.failure.code === "ERR_TOO_LARGE");
     if (isTooLarge && this.#count > 1) {
-      // The batch was too large to commit, and nothing was written. Retry with one job per commit.
+      // The batch or one of its jobs met a limit, and nothing was written. Retry with one job per commit.
       this.#batchMax = 1;
       return;
     }

@@ -31,7 +31,7 @@ import { failureOf } from "../keyspace/fan-out.ts";
 import type { Got, Waiter } from "../keyspace/keyspace.ts";
 import type { Attributed } from "../keyspace/stored-content.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
-import { CommandError, errorOf, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
+import { CommandError, errorOf, limitError, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 
@@ -121,7 +121,7 @@ export class CommandKeys {
 
   #write(index: number, collection: Collection, expiresAt: number): void {
     const excess = excessOf(collection, this.limits);
-    if (excess !== undefined) throw new CommandError(`ERR ${excess.message}`);
+    if (excess !== undefined) throw limitError(`ERR ${excess.message}`);
     const key = this.#call.key(index);
     const value = this.#call.keyspace.drafts?.save(key, collection) ?? collection.encode().value;
     const format = VALUE_FORMAT.msgpack;
@@ -207,7 +207,7 @@ export function editing(kind: CollectionKind, native: (call: Call) => NativeEdit
     const { edit, reply } = native(call);
     const collection = keys.open(1, kind);
     const result = applyEdit(collection, edit, keys.limits);
-    if (typeof result === "object") throw new CommandError(`ERR ${result.message}`);
+    if (typeof result === "object") throw limitError(`ERR ${result.message}`);
     if (result !== false) keys.save(1, collection);
     return reply(Number(result));
   };

@@ -40,7 +40,7 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
       const key = call.key(1);
       const answer = await ask((waiter) => call.keyspace.write(key, native.edit, waiter));
       if (answer.kind === "written") return native.reply(Number(answer.outcome));
-      if (answer.kind === "failed" && !needsTransaction(answer)) return writeError(answer);
+      if (answer.kind === "failed" && !needsTransaction(answer)) return errorOf(answer, true);
     }
     const writeWhole = (): Promise<Reply> => runAsTransaction(onKeyspace, call, context);
     return writePart({ command, writeWhole }, call, context);
@@ -89,10 +89,6 @@ function readingInSteps(handler: Handler, bytes: number): Handler {
  */
 function needsTransaction({ code, applied }: Failure): boolean {
   return code === "ERR_NOT_A_NUMBER" || (code === "ERR_UNSUPPORTED" && applied === "no");
-}
-
-function writeError(failure: Failure): ErrorReply {
-  return failure.code === "ERR_TOO_LARGE" ? new ErrorReply(`ERR ${failure.message}`) : errorOf(failure, true);
 }
 
 async function runAsTransaction(handler: Handler, call: Call, context: Context): Promise<Reply> {

@@ -13,7 +13,7 @@ import {
   selectionOf,
 } from "../../core/collections/selection.ts";
 import type { Call } from "../calls/command-call.ts";
-import { CommandError, replyToError, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, limitError, replyToError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { NULL_ARRAY, PairsReply, type Reply } from "../protocol/reply.ts";
@@ -183,7 +183,7 @@ export function randomCommand(kind: CollectionKind, option?: string): ReadComman
       const withValues = call.count > 3;
       if (call.count > 4 || (withValues && call.option(3) !== option)) throw new CommandError(SYNTAX_ERROR);
       if (count < -REPEATED_MAX)
-        throw new CommandError(`ERR value is out of range: a count must be at least -${REPEATED_MAX}`);
+        throw limitError(`ERR value is out of range: a count must be at least -${REPEATED_MAX}`);
       return [
         atRandom(Math.abs(count)),
         ({ found, size }) => listOf(found, draw(found.size, { count, size }), withValues),

@@ -8,7 +8,7 @@ import type { Services } from "../calls/command-context.ts";
 import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Answer } from "../keyspace/keyspace.ts";
 import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
-import { CommandError, commandErrorOf } from "../protocol/errors.ts";
+import { commandErrorOf, limitError } from "../protocol/errors.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
 
 /** Maximum total members of the collections that one command reads. More would stall the node. */
@@ -35,7 +35,7 @@ export function checkTotalSize(sizes: readonly Size[], valueBytesMax: number): n
   const bytes = sizes.reduce((sum, { byteLength }) => sum + byteLength, 0);
   if (members <= OPENED_MEMBERS_MAX && bytes <= bytesMax) return bytes;
   const limit = members > OPENED_MEMBERS_MAX ? `${OPENED_MEMBERS_MAX} members` : `${bytesMax} bytes`;
-  throw new CommandError(`ERR one command may read at most ${limit} of collections: use fewer keys`);
+  throw limitError(`ERR one command may read at most ${limit} of collections: use fewer keys`);
 }
 
 /**

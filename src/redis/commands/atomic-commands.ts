@@ -76,8 +76,7 @@ function commit<T>(
   writes: readonly string[],
   run: (view: KeyView, context: Context) => Promise<T>,
 ): Promise<Outcome<T>> {
-  const limits = { confirmsReads: true, valuesMax: ATOMIC_KEYS_MAX };
-  return runAtomically({ keyspace, context, watched: new Map(), writes, run, ...limits });
+  return runAtomically({ keyspace, context, watched: new Map(), writes, run, confirmsReads: true });
 }
 
 function keysOf({ spec, request }: Call): readonly string[] {

@@ -5,7 +5,7 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import { type Call, callAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
 import type { Waiter } from "../keyspace/keyspace.ts";
-import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, limitError, SYNTAX_ERROR, tooLong } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, type Reply } from "../protocol/reply.ts";
 import { NO_BYTES, stringOf } from "../protocol/values.ts";
@@ -14,8 +14,9 @@ import { edit, keepingTtl } from "./read-modify-write.ts";
 /** Parses the bit offset argument, which must lie within a value of the maximum size. */
 function bitOffset(call: Call, bytesMax: number): number {
   const offset = parseInt64(call.word(2));
-  if (offset === undefined || offset < 0n || offset >= 8n * BigInt(bytesMax))
-    throw new CommandError("ERR bit offset is not an integer or out of range");
+  const text = "ERR bit offset is not an integer or out of range";
+  if (offset === undefined || offset < 0n) throw new CommandError(text);
+  if (offset >= 8n * BigInt(bytesMax)) throw tooLong(Number(offset / 8n) + 1, text);
   return Number(offset);
 }
 
@@ -144,9 +145,7 @@ const lcs: KeyHandler = (call) => {
   return callAll(call, [call.key(1), call.key(2)], start, (answers) => {
     const [a = NO_BYTES, b = NO_BYTES] = answers.map((answer) => lcsOperand(answer as GetReply));
     if ((a.length + 1) * (b.length + 1) > CELLS_MAX)
-      throw new CommandError(
-        `ERR the strings are too long for LCS: their lengths' product is over ${CELLS_MAX}`,
-      );
+      throw limitError(`ERR the strings are too long for LCS: their lengths' product is over ${CELLS_MAX}`);
     return lcsReply(a, b, options);
   });
 };

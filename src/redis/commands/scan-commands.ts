@@ -4,9 +4,8 @@ import { hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
 import { clientKeyOf } from "../../base/keys/redis-key-encoding.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Handler } from "../calls/command-context.ts";
-import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, limitReply, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf, globPrefix } from "../protocol/glob.ts";
-import { ErrorReply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
 import { byteText, keyBytes, keyPrefix, unescapedKey } from "../protocol/values.ts";
 import { readType } from "./keys.ts";
@@ -84,7 +83,7 @@ const keys: Handler = async (call, { services, session }) => {
       // A string takes less memory than bytes. Only a key with a zero can be an escaped one.
       list.add(key.includes("\0") ? unescapedKey(key) : key);
     }
-    if (found.size > KEYS_MAX) return new ErrorReply(`ERR more than ${KEYS_MAX} keys match: use SCAN`);
+    if (found.size > KEYS_MAX) return limitReply(`ERR more than ${KEYS_MAX} keys match: use SCAN`);
     cursor = page.cursor;
   } while (cursor !== 0);
   return list.items;

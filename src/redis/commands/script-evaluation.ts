@@ -13,7 +13,8 @@ import { lockAttributes } from "../keyspace/evicted-last.ts";
 import { ask } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
-import { ErrorReply, RawReply, type Reply } from "../protocol/reply.ts";
+import { limitReply } from "../protocol/errors.ts";
+import { RawReply, type Reply } from "../protocol/reply.ts";
 import { channelBytes } from "../pub-sub/pub-sub.ts";
 import type { Script } from "../scripts/script-cache.ts";
 import { isQueuedByKeys } from "../scripts/script-scope.ts";
@@ -95,7 +96,7 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
       problem = await this.#inputs.fetch(view, result);
     }
     const advice = `(the limit is about ${DISCOVERIES_MAX}): pass them in KEYS`;
-    return problem ?? new ErrorReply(`ERR the script reads too many undeclared keys ${advice}`);
+    return problem ?? limitReply(`ERR the script reads too many undeclared keys ${advice}`);
   }
 
   /** The scripts at the front of the jobs. */
@@ -147,7 +148,7 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
   async #apply(result: Ended, view: KeyView, readBefore: number): Promise<Reply> {
     const { scriptLog, pubSub } = this.context.services;
     if (result.logged !== undefined) scriptLog.write(this.#options.script.sha, result.logged);
-    if (result.kind === "failed") return errorLine(result.text);
+    if (result.kind === "failed") return (result.aborts ? limitReply : errorLine)(result.text);
     let count = 0;
     for (const [key, entry] of result.writeSet) {
       if (++count % WRITES_PER_TURN === 0) await nextTurn();

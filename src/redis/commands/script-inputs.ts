@@ -8,7 +8,7 @@ import { askAll, failureOf, retryOnTimeout } from "../keyspace/fan-out.ts";
 import type { Answer, Got, Waiter } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
 import { specOf } from "../protocol/command-table.ts";
-import { errorOf, localFailure } from "../protocol/errors.ts";
+import { errorOf, limitReply, localFailure } from "../protocol/errors.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
@@ -68,9 +68,7 @@ export class ScriptInputs {
     for (const listing of listings) {
       await this.#list(listing);
       if (this.#listedBytes > ENTRIES_BYTES_MAX)
-        return new ErrorReply(
-          `ERR the keys that a script lists may total at most ${ENTRIES_BYTES_MAX} bytes`,
-        );
+        return limitReply(`ERR the keys that a script lists may total at most ${ENTRIES_BYTES_MAX} bytes`);
     }
     if (listings.length > 0) this.#pagesAhead *= PAGES_GROWTH;
     const isGroup = this.existing.size + deletes.length > TRANSACTION_KEYS_MAX;
@@ -134,7 +132,7 @@ export class ScriptInputs {
       context.services.keyspace,
       context,
     );
-    if (reply instanceof ErrorReply) return { cursor: "0", keys: [], error: reply.text };
+    if (reply instanceof ErrorReply) return { cursor: "0", keys: [], error: reply };
     const [cursor, keys] = (isScan ? reply : ["0", reply]) as [string, (Buffer | string)[]];
     return { cursor, keys: keys.map((key) => Buffer.from(key).toString("latin1")) };
   }

@@ -17,7 +17,7 @@ import {
   NOT_A_FLOAT,
   NOT_AN_INTEGER,
   SYNTAX_ERROR,
-  TOO_LONG,
+  tooLong,
 } from "../protocol/errors.ts";
 import { deadlineOf, type ExpiryUnit, expiryUnit } from "../protocol/expiry.ts";
 import { addDecimals, formatDecimal, isInt64, parseDecimal, parseInt64 } from "../protocol/numbers.ts";
@@ -310,7 +310,7 @@ const append: KeyHandler = (call, context) => {
   const more = call.args[2]!;
   return edit(call, context, call.key(1), (stored) => {
     const value = stored === undefined ? more : Buffer.concat([stored.value, more]);
-    if (value.length > context.services.valueBytesMax) throw new CommandError(TOO_LONG);
+    if (value.length > context.services.valueBytesMax) throw tooLong(value.length);
     return { reply: value.length, write: keepingTtl(stored, value) };
   });
 };
@@ -324,7 +324,7 @@ const setrange: KeyHandler = (call, context) => {
     const old = stored?.value ?? NO_BYTES;
     if (part.length === 0) return { reply: old.length };
     const length = Math.max(old.length, offset + part.length);
-    if (length > context.services.valueBytesMax) throw new CommandError(TOO_LONG);
+    if (length > context.services.valueBytesMax) throw tooLong(length);
     const value = Buffer.alloc(length);
     value.set(old);
     value.set(part, offset);

@@ -98,7 +98,13 @@ export class KeyView implements Keyspace {
     for (const action of this.#whenDone) action();
   }
 
-  /** The first failure of a read, if any. A transaction with a failed read must not commit. */
+  /** Keeps the transaction from committing. Returns `failure`. */
+  fail(failure: Failure): Failure {
+    this.#failure ??= failure;
+    return failure;
+  }
+
+  /** The first failed read or exceeded limit, if any. The transaction must then not commit. */
   get failure(): Failure | undefined {
     return this.#failure;
   }
@@ -141,10 +147,7 @@ export class KeyView implements Keyspace {
     }
     const settle = (answer: Answer): void => {
       if (answer.kind === "got") use(this.#live(this.#note(key, answer)));
-      else {
-        if (answer.kind === "failed") this.#failure ??= answer;
-        waiter.settle(answer);
-      }
+      else waiter.settle(answer.kind === "failed" ? this.fail(answer) : answer);
     };
     this.#ports.fetch(key, { settle });
   }
@@ -177,7 +180,7 @@ export class KeyView implements Keyspace {
       const isNewCounter = change.type === "increment" && !entry.found;
       const { value, format, expiresAt } = isNewCounter ? bareValue(decision) : decision;
       if ((value?.length ?? 0) > valueBytesMax)
-        return localFailure("ERR_TOO_LARGE", "The value is too large");
+        return this.fail(localFailure("ERR_TOO_LARGE", `A value may have at most ${valueBytesMax} bytes`));
       const version = entry.version + 1;
       const found = value !== undefined;
       const { attributes } = change.type === "touch" || change.type === "increment" ? entry : change;

@@ -13,7 +13,27 @@ export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
 export const NOT_A_FLOAT = "ERR value is not a valid float";
 export const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
 export const NO_SUCH_DATABASE = "ERR DB index is out of range";
-export const TOO_LONG = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+
+/** Redis' own limit on a string. */
+const REDIS_STRING_BYTES_MAX = 512 * 1024 * 1024;
+
+/** The error reply at a limit that Redis lacks. */
+export function limitReply(text: string): ErrorReply {
+  return new ErrorReply(text, { aborts: true });
+}
+
+/** Like {@link limitReply}, for a handler to throw. */
+export function limitError(text: string): CommandError {
+  return new CommandError(text, { cause: limitReply(text) });
+}
+
+/** The error for a string that would have `bytes`, which is more than the node allows. */
+export function tooLong(
+  bytes: number,
+  text = "ERR string exceeds maximum allowed size (proto-max-bulk-len)",
+): CommandError {
+  return bytes > REDIS_STRING_BYTES_MAX ? new CommandError(text) : limitError(text);
+}
 
 /** The error for selecting a database that does not exist; `undefined` if it exists. */
 export function selectError(index: number, isCluster: boolean): string | undefined {
@@ -60,11 +80,12 @@ export function notRunAfter(reply: unknown): Failure {
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
   const isUncertain = failure.applied === "maybe";
   const appliedNote = isUncertain ? "; the write may have been applied" : "";
-  const noted = (text: string): ErrorReply => new ErrorReply(text + appliedNote, { isUncertain });
+  const noted = (text: string): ErrorReply =>
+    new ErrorReply(text + appliedNote, { isUncertain, aborts: true });
   const timeout = (text: string): ErrorReply =>
-    new ErrorReply(`TIMEOUT ${text}${appliedNote}`, { outage: "TIMEOUT", isUncertain });
+    new ErrorReply(`TIMEOUT ${text}${appliedNote}`, { outage: "TIMEOUT", isUncertain, aborts: true });
   const refusal = (outage: "NOREPLICAS" | "CLUSTERDOWN", text: string): ErrorReply =>
-    new ErrorReply(`${outage} ${text}`, { outage });
+    new ErrorReply(`${outage} ${text}`, { outage, aborts: true });
   switch (failure.code) {
     case "ERR_NO_QUORUM":
       if (failure === NOT_RUN) return refusal("NOREPLICAS", `${failure.message}: not written`);
@@ -75,9 +96,6 @@ export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
       return timeout(failure.message);
     case "ERR_OVERLOADED":
       return noted(`BUSY ${failure.message}`);
-    case "ERR_TOO_LARGE":
-      // Redis has no limit for a transaction's values, and so no wording.
-      return noted(failure.message.includes("transaction") ? `ERR ${failure.message}` : TOO_LONG);
     case "ERR_FULL":
       return noted(`OOM command not allowed when used memory > 'maxmemory'. ${failure.message}`);
     case "ERR_WRONG_TYPE":

@@ -3,7 +3,7 @@
 // crafted patterns: CVE-2022-36021, CVE-2024-31228.) Class membership is memoized per character, because
 // rescanning a class of thousands of characters would stall a node for seconds.
 
-import { CommandError } from "./errors.ts";
+import { limitError } from "./errors.ts";
 
 /** Maximum size of a pattern or channel name, the same as for a key. */
 export const PATTERN_BYTES_MAX = 1_024;
@@ -11,7 +11,7 @@ export const PATTERN_BYTES_MAX = 1_024;
 /** @throws {CommandError} when a pattern or a channel's name is longer than {@link PATTERN_BYTES_MAX} */
 export function checkPattern(bytes: Uint8Array): void {
   if (bytes.length <= PATTERN_BYTES_MAX) return;
-  throw new CommandError(
+  throw limitError(
     `ERR patterns and channels may have at most ${PATTERN_BYTES_MAX} bytes, received ${bytes.length}`,
   );
 }

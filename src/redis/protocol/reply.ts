@@ -17,6 +17,11 @@ export interface ErrorFacts {
   readonly outage?: "NOREPLICAS" | "CLUSTERDOWN" | "TIMEOUT";
   /** Whether the error leaves open if its write took effect. */
   readonly isUncertain?: boolean;
+  /**
+   * Whether Redis would have run the command, which here met a limit or an outage. No library expects such an
+   * error among its replies, so a transaction or script that meets one commits nothing.
+   */
+  readonly aborts?: boolean;
 }
 
 /** A RESP error: an upper-case code, then the message. CR and LF are sent as spaces. */

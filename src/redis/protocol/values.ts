@@ -12,7 +12,7 @@ import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
 import { LONG_KEY_BYTES_MAX } from "../../io/long-redis-keys.ts";
-import { CommandError, WRONG_TYPE } from "./errors.ts";
+import { CommandError, limitError, WRONG_TYPE } from "./errors.ts";
 
 const BINARY_MARK = "\0bin:";
 /** After the mark, a zero or non-ASCII byte becomes the character with this code plus the byte. */
@@ -39,10 +39,10 @@ export function keyOfClient(bytes: Buffer, database: number): string {
   const text = bytes.length > LONG_KEY_BYTES_MAX ? undefined : keyText(bytes);
   const length = Buffer.byteLength(text ?? bytes);
   if (length > LONG_KEY_BYTES_MAX)
-    throw new CommandError(`ERR keys may have at most ${LONG_KEY_BYTES_MAX} bytes, received ${length}`);
+    throw limitError(`ERR keys may have at most ${LONG_KEY_BYTES_MAX} bytes, received ${length}`);
   const key = databasePrefix(database) + text;
   if (databaseOf(key) === database) return key;
-  throw new CommandError("ERR keys that begin with \\x00db:NN: are reserved for the other databases");
+  throw limitError("ERR keys that begin with \\x00db:NN: are reserved for the other databases");
 }
 
 function keyText(bytes: Buffer): string {

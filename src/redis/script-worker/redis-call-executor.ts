@@ -20,7 +20,8 @@ import {
   keyIndexes,
   specOf,
 } from "../protocol/command-table.ts";
-import { NOT_AN_INTEGER, replyToError, selectError } from "../protocol/errors.ts";
+import { limitReply, NOT_AN_INTEGER, replyToError, selectError } from "../protocol/errors.ts";
+import { PATTERN_BYTES_MAX } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, OK, PONG, partsOf, type Reply, type ReplyWriter, timeReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
@@ -56,6 +57,7 @@ const METADATA_COMMANDS: ReadonlySet<string> = new Set([
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
 /** The error for a command that scripts may not call. */
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
+const TOO_MANY_KEYS = limitReply(`ERR a script may use at most ${SCRIPT_KEYS_MAX} keys`);
 /** Maximum length of a command name quoted in an error message. */
 const QUOTED_BYTES_MAX = 128;
 
@@ -63,6 +65,8 @@ const QUOTED_BYTES_MAX = 128;
 export class RedisCallExecutor {
   /** The protocol that determines how replies convert to Lua values: see `redis.setresp`. */
   protocol: 2 | 3 = 2;
+  /** The first error that fails the script even if it is caught (`ErrorFacts.aborts`). */
+  abortedBy: string | undefined;
   readonly #run: ScriptRun;
   readonly #view: KeyView;
   readonly #missingKeys = new Set<string>();
@@ -134,9 +138,10 @@ export class RedisCallExecutor {
     const problem = this.#validate(spec, request);
     if (problem !== undefined) return errorTable(problem);
     request.database = this.#database;
-    const reply = this.#reply(spec!, request);
+    const answer = this.#reply(spec!, request);
     const keys = this.#run.entries.size + Math.max(this.#missingKeys.size, this.#dropped.size);
-    if (keys > SCRIPT_KEYS_MAX) return errorTable(`ERR a script may use at most ${SCRIPT_KEYS_MAX} keys`);
+    const reply = keys > SCRIPT_KEYS_MAX ? TOO_MANY_KEYS : answer;
+    if (reply instanceof ErrorReply && reply.facts.aborts) this.abortedBy ??= reply.text;
     const size = Math.max(Atomics.load(this.#progress, PROGRESS.size), keys, partsOf(reply).length);
     Atomics.store(this.#progress, PROGRESS.size, size);
     return valueOfReply(reply, this.protocol);
@@ -180,7 +185,7 @@ export class RedisCallExecutor {
     const listing = { database, words: [name, ...all.slice(1).map((arg) => arg.toString("latin1"))] };
     const page = this.#run.pages.get(listingKey(listing));
     if (page === undefined) this.#missingListings.set(listingKey(listing), listing);
-    if (page?.error !== undefined) return new ErrorReply(page.error);
+    if (page?.error !== undefined) return new ErrorReply(page.error.text, page.error.facts);
     const keys = (page?.keys ?? [])
       .map((key) => Buffer.from(key, "latin1"))
       .filter((key) => !this.#isDeleted(keyOfClient(key, database)));
@@ -213,7 +218,12 @@ export class RedisCallExecutor {
     return OK;
   }
 
-  #publish(channel: Uint8Array, payload: Uint8Array, isSharded: boolean): number {
+  #publish(channel: Uint8Array, payload: Uint8Array, isSharded: boolean): Reply {
+    const { valueBytesMax } = this.#run;
+    if (channel.length > PATTERN_BYTES_MAX || payload.length > valueBytesMax)
+      return limitReply(
+        `ERR a message may have ${valueBytesMax} bytes, and its channel ${PATTERN_BYTES_MAX}`,
+      );
     const name = receiversKey(Buffer.from(channel).toString("latin1"), isSharded);
     const receivers = this.#run.receivers.get(name);
     if (receivers === undefined) this.#missingChannels.add(name);

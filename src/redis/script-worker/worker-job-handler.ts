@@ -79,13 +79,15 @@ export class WorkerJobHandler {
       const missing = this.#run?.missing;
       if (missing !== undefined) return { id, kind: "missing", ...missing };
       if (outcome === "memory") throw new LuaBroken(String(value));
+      if (this.#run?.abortedBy !== undefined)
+        return aborted(id, `${this.#run.abortedBy}; the script wrote nothing`);
       if (outcome === "error") return failed(id, withPosition(String(value), sha, Number(line)));
       return { id, kind: "done", ...(this.#run?.result(value, this.#writer) ?? NOTHING) };
     } catch (error) {
-      if (error instanceof LuaStopped) return failed(id, withPosition(`ERR ${OUT_OF_STEPS}`, sha, 1));
+      if (error instanceof LuaStopped) return aborted(id, withPosition(`ERR ${OUT_OF_STEPS}`, sha, 1));
       if (!(error instanceof LuaBroken)) throw error;
       this.#lua = undefined;
-      return failed(
+      return aborted(
         id,
         withPosition(`OOM ${error.message}: a script may use at most ${SCRIPT_BYTES_MAX} bytes`, sha, 1),
       );
@@ -166,6 +168,10 @@ function withoutShebang(source: string): string {
 
 function failed(id: number, text: string): ScriptResult {
   return { id, kind: "failed", text };
+}
+
+function aborted(id: number, text: string): ScriptResult {
+  return { id, kind: "failed", text, aborts: true };
 }
 
 /** Appends the script and line to an error, in Redis' format. */

@@ -183,10 +183,10 @@ export class ScriptRunner {
     this.#posted = 0;
     const [running] = this.#jobs.splice(this.#runningIndex(), 1);
     if (running === undefined) return;
-    running.settle({ id: running.job.id, kind: "failed", text });
+    running.settle({ id: running.job.id, kind: "failed", text, aborts: true });
     for (const waiting of this.#jobs.splice(0)) {
       if (++waiting.terminations < TERMINATIONS_MAX) this.#jobs.push(waiting);
-      else waiting.settle({ id: waiting.job.id, kind: "failed", text: BUSY });
+      else waiting.settle({ id: waiting.job.id, kind: "failed", text: BUSY, aborts: true });
     }
     this.#post();
   }

@@ -5,7 +5,7 @@
 import type { Access } from "../../io/links/link.ts";
 import type { Got } from "../keyspace/keyspace.ts";
 import type { PendingWrite } from "../keyspace/transaction-view.ts";
-import type { Protocol } from "../protocol/reply.ts";
+import type { ErrorFacts, ErrorReply, Protocol } from "../protocol/reply.ts";
 
 /** Indexes in the `Int32Array` that the thread writes and the main thread reads. */
 export const PROGRESS = {
@@ -68,7 +68,7 @@ export interface Listing {
 export interface KeyPage {
   readonly cursor: string;
   readonly keys: readonly string[];
-  readonly error?: string;
+  readonly error?: Pick<ErrorReply, "text" | "facts">;
 }
 
 export function listingKey({ database, words }: Listing): string {
@@ -123,5 +123,5 @@ export type ScriptResult = { readonly id: number; readonly logged?: Logged } & (
     }
   | ({ readonly kind: "missing" } & Missing)
   /** The script failed; `text` is the error reply as a Latin-1 string. */
-  | { readonly kind: "failed"; readonly text: string }
+  | ({ readonly kind: "failed"; readonly text: string } & Pick<ErrorFacts, "aborts">)
 );

@@ -169,8 +169,8 @@ describe("With free memory", () => {
     expect(await send(redis, ["mget", first, second])).toBe("*2\r\n$-1\r\n$3\r\nnew\r\n");
   });
 
-  test.each([`${DELETE} end error('no')`, `${DELETE} redis.call('set', key .. '+', 1) end`])(
-    "A script deletes nothing when it fails or sets too many keys: %s",
+  test.each([`${DELETE} end error('no')`, `${DELETE} end redis.pcall('setbit', 'b', 2^31, 1)`])(
+    "A script deletes nothing when it fails or meets a limit: %s",
     async (body) => {
       const redis = await dial(nodes[0]!);
       const [group, keys] = await storeGroup(redis, 200);
@@ -230,7 +230,7 @@ describe("With full memory", () => {
     };
 
     expect(await addToThree("x")).toBe("*3\r\n:1\r\n:1\r\n:1\r\n");
-    expect(await addToThree("y")).toMatch(/^-ERR The values of the transaction .* 20000 allowed/);
+    expect(await addToThree("y")).toMatch(/^-EXECABORT .*The values of the transaction .* 20000 allowed/);
   });
 
   test("Writes without a TTL fail with OOM, and no such key is lost, with eviction volatile", async () => {

@@ -187,7 +187,8 @@ export class Lua {
 
   #grow(bytes: number): number {
     const { memory } = this.#lua;
-    if (bytes > this.#limits.memoryBytesMax) return 0;
+    // A refusal would raise a Lua error, which `pcall` could catch.
+    if (bytes > this.#limits.memoryBytesMax) throw new LuaBroken("not enough memory");
     memory.grow(Math.ceil((bytes - memory.buffer.byteLength) / PAGE_BYTES));
     return 1;
   }

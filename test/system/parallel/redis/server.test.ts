@@ -348,7 +348,7 @@ describe("The Redis server", () => {
     const exec = await replyTo(node, `MULTI\r\n${"STRLEN much\r\nGET much\r\n".repeat(500)}EXEC\r\nQUIT\r\n`);
 
     expect(exec.bytes).toBeLessThan(64 * 1024 * 1024 + 100_000);
-    expect(exec.end).toMatch(/-ERR the command has not run, .*over 67108864 bytes\r\n\+OK\r\n$/);
+    expect(exec.end).toMatch(/-EXECABORT .*over 67108864 bytes\r\n\+OK\r\n$/);
     expect(process.memoryUsage().rss - before).toBeLessThan(900_000_000);
   });
 

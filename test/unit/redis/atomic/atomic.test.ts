@@ -225,10 +225,10 @@ describe("runAtomically", () => {
     expect([keys.text("w"), keys.text("k")]).toEqual(["changed", undefined]);
   });
 
-  test("writes nothing when it would write over 100 keys, or a key cannot be read", async () => {
+  test("writes nothing when it would write over 100,000 keys, or a key cannot be read", async () => {
     const keys = new MapKeyspace();
     const many = async (view: KeyView) => {
-      for (let index = 0; index <= 100; index++) await set(view, `k${index}`, "1");
+      for (let index = 0; index <= 100_000; index++) await set(view, `k${index}`, "1");
     };
     const blind = async (view: KeyView) => {
       await set(view, "a", "1");
