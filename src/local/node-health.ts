@@ -10,6 +10,11 @@ export function notReadyReason(address: string): Promise<string> {
   return refusalOf(address, "/readyz");
 }
 
+/** Whether the node at `address` serves requests, and reaches enough other nodes for quorums. */
+export async function hasQuorum(address: string): Promise<boolean> {
+  return (await refusalOf(address, "/readyz?quorum=true")) === "";
+}
+
 /** Returns which copies the node at `address` misses, or "" if the cluster has all that it can hold. */
 export async function unsafeReason(address: string): Promise<string> {
   const reason = await refusalOf(address, "/safez");
@@ -26,7 +31,7 @@ export function needsOtherNodes(reason: string): boolean {
   return /UNAVAILABLE|no cluster yet|WAITING:|joins are blocked/.test(reason);
 }
 
-async function refusalOf(address: string, path: "/readyz" | "/safez"): Promise<string> {
+async function refusalOf(address: string, path: string): Promise<string> {
   const answer = await httpGet(address, path).catch(() => undefined);
   return answer?.status === 200 ? "" : answer?.body.trim() || "no answer";
 }

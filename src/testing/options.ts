@@ -48,7 +48,7 @@ export interface TestClusterOptions {
   readonly zones?: number | undefined;
   /** @default those of `ringhold node` */
   readonly node?: TestNodeOptions | undefined;
-  /** Whether each node has a Redis port, which `redisUrls` lists. @default false */
+  /** Whether each node has a Redis port, for `redisUrl` and `redisUrls`. @default false */
   readonly redis?: boolean | undefined;
   /**
    * Whether all traffic passes through relays, which `isolate`, `partition` and `delay` need. Turn them off

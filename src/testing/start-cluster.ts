@@ -1,6 +1,7 @@
 // `startCluster`: the side of a test cluster that runs in the test's process. It checks arguments and owns
 // the clients. The nodes and their network belong to a supervisor process.
 
+import { CacheError } from "../base/errors.ts";
 import { type Cache, connect } from "../index.ts";
 import {
   checkedCount,
@@ -66,12 +67,17 @@ function createTestCluster(
     await Promise.allSettled(caches.map(async (cache) => (await cache).close()));
     await supervisor.stop();
   };
-  return {
+  const testCluster: TestCluster = {
     get url() {
       return layout.url;
     },
     get names() {
       return layout.names;
+    },
+    get redisUrl() {
+      if (layout.redisUrl !== undefined) return layout.redisUrl;
+      // Given no address, a Redis client would use the developer's own server.
+      throw new CacheError("ERR_UNSUPPORTED", "The cluster has no redisUrl: start it with redis: true");
     },
     get redisUrls() {
       return layout.redisUrls;
@@ -109,4 +115,6 @@ function createTestCluster(
     stop,
     [Symbol.asyncDispose]: stop,
   };
+  // Copying or comparing the cluster must not run a getter that throws.
+  return Object.defineProperty(testCluster, "redisUrl", { enumerable: layout.redisUrl !== undefined });
 }

@@ -6,8 +6,9 @@ import type { LocalNode } from "../local/cluster-record.ts";
 import { LocalCluster } from "../local/local-cluster.ts";
 import { CAN_PAUSE, type ProcessTable } from "../local/process-table.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
-import type { IsolatedFrom } from "./network-faults.ts";
+import { CLIENT, type IsolatedFrom } from "./network-faults.ts";
 import type { ClusterPlan } from "./options.ts";
+import { type Backend, startRedisBalancer } from "./redis-balancer.ts";
 import { RelayNetwork } from "./relay-network.ts";
 
 /** How much of a node's log an error shows. */
@@ -18,6 +19,7 @@ export interface ClusterLayout {
   readonly url: string;
   readonly names: readonly string[];
   readonly redisUrls: readonly string[];
+  readonly redisUrl: string | undefined;
 }
 
 /** Starts and controls one test cluster. `TestCluster` documents the operations. */
@@ -28,6 +30,7 @@ export class Supervisor {
   readonly #processes: ProcessTable;
   /** Set by {@link start}, which the test process awaits before any other call. */
   #cluster!: LocalCluster;
+  #redisUrl: string | undefined;
 
   constructor(plan: ClusterPlan, directory: StateDirectory, processes: ProcessTable) {
     this.#plan = plan;
@@ -47,13 +50,34 @@ export class Supervisor {
       });
       await this.#cluster.untilSafe();
     });
+    if (this.#plan.hasRedis) this.#redisUrl = await startRedisBalancer(() => this.#backends());
     return this.layout();
   }
 
   async layout(): Promise<ClusterLayout> {
     const [url, names] = [this.#cluster.url(), this.#names()];
     const redisUrls = await Promise.all(names.map((name) => this.#network.redisUrl(name)));
-    return { url, names, redisUrls: redisUrls.filter((each) => each !== undefined) };
+    return {
+      url,
+      names,
+      redisUrls: redisUrls.filter((each) => each !== undefined),
+      redisUrl: this.#redisUrl,
+    };
+  }
+
+  /** The running nodes that clients can reach. Those that are cut off come last, even before they notice. */
+  #backends(): Promise<Backend[]> {
+    const network = this.#network;
+    const nodes = this.#cluster
+      .nodes()
+      .filter(({ name, state }) => state === "running" && !network.isCut([CLIENT, name]))
+      .sort((a, b) => Number(network.isCutOff(a.name)) - Number(network.isCutOff(b.name)));
+    return Promise.all(
+      nodes.map(async ({ name, address }) => {
+        const url = new URL((await network.redisUrl(name))!); // every node has a Redis port
+        return { address, redisPort: Number(url.port) };
+      }),
+    );
   }
 
   async kill(names: readonly string[], signal: "SIGKILL" | "SIGTERM"): Promise<void> {

@@ -13,6 +13,13 @@ export interface TestCluster {
   readonly env: Readonly<Record<string, string>>;
   /** The nodes' names, as in `cache.locate(key).replicas`. A killed node is listed until it is removed. */
   readonly names: readonly string[];
+  /**
+   * One `redis://host:port` for the cluster, as behind a load balancer. Each new connection goes to the first
+   * of `names` that is ready, and stays there.
+   *
+   * @throws {CacheError} ERR_UNSUPPORTED without the option `redis`
+   */
+  readonly redisUrl: string;
   /** `redis://host:port` of each node, in the order of `names`. Empty without the option `redis`. */
   readonly redisUrls: readonly string[];
   /** Returns a new client, which is closed with the cluster. */

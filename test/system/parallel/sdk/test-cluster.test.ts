@@ -4,6 +4,7 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -105,6 +106,39 @@ test("node.redisRedirects sends Redis clients to the addresses of redisUrls, whi
   await expect.poll(() => redis.ask("GET key"), CLIENT).toMatch(new RegExp(`^-MOVED \\d+ ${owner}\r`));
 });
 
+test("redisUrl leads each new connection to the first node that serves, through every fault", async () => {
+  await using cluster = await startCluster({ redis: true });
+  const pidAt = async (url: string): Promise<string | undefined> => {
+    const redis = await RawRedis.open(new URL(url).host);
+    return /process_id:(\d+)/.exec(await redis.ask("INFO server").finally(() => redis.close()))?.[1];
+  };
+  const { redisUrl } = cluster;
+  const [first, second, third] = await Promise.all(cluster.redisUrls.map(pidAt));
+  const faults = [
+    () => cluster.isolate("node-1", { from: "clients" }),
+    () => cluster.isolate("node-1", { from: "nodes" }),
+    () => cluster.partition(["node-1"], ["node-2", "node-3"]),
+    () => cluster.pause("node-1"),
+    () => cluster.kill("node-1"),
+  ];
+
+  for (const fault of faults) {
+    await cluster.heal();
+    if (fault === faults.at(-1)) await cluster.resume("node-1");
+    await expect.poll(() => pidAt(redisUrl), CLIENT).toBe(first);
+    await fault();
+    expect([second, third]).toContain(await pidAt(redisUrl));
+  }
+
+  await cluster.kill("node-2");
+  await cluster.untilDead("node-2");
+  expect(await pidAt(redisUrl)).toBe(third);
+  await cluster.kill("node-3");
+  const [host, port] = new URL(redisUrl).host.split(":");
+  await once(connect(Number(port), host).resume(), "close");
+  expect(cluster.redisUrl).toBe(redisUrl);
+});
+
 test("delay lengthens a round trip, under fake timers too", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
@@ -136,7 +170,8 @@ test("env connects another process while this one is blocked, whatever the envir
 test("calls reject with a code for a wrong argument, a killed node and a stopped cluster", async () => {
   await using cluster = await startCluster({ nodes: 1, relays: false });
   const cache = await cluster.connect();
-  expect(cluster.redisUrls).toEqual([]);
+  expect({ ...cluster }.redisUrls).toEqual([]);
+  expect(() => cluster.redisUrl).toThrow("start it with redis: true");
 
   await expect(cluster.kill("n1")).rejects.toMatchObject({
     code: "ERR_INVALID_ARGUMENT",
