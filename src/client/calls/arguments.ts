@@ -99,7 +99,7 @@ export interface KeepOptions {
    * @default not at all
    */
   readonly staleFor?: Ttl | undefined;
-  /** Tags for `invalidateTags`, added to the default tags: at most 64, each 1 to 255 bytes in UTF-8. */
+  /** Tags for `invalidateTags`, added to the default tags: at most 1,024, each 1 to 255 bytes in UTF-8. */
   readonly tags?: readonly string[] | undefined;
 }
 

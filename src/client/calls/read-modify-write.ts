@@ -7,9 +7,9 @@ import { type Change, DELETE_IF_ABSENT, deleteOf, type ReadMode } from "../../co
 import {
   type Attributes,
   attributesOf,
-  hasTag,
   isSameAttributes,
   NO_ATTRIBUTES,
+  tagsBeyond,
   withAttributes,
 } from "../../core/shared/entry-attributes.ts";
 import { bareValue, freshUntil } from "../../core/shared/entry-metadata.ts";
@@ -93,7 +93,7 @@ function over(held: GetReply, set: KeepingSet): Put {
 /** The call's own options replace an attribute. Defaults only add to what the entry has. */
 function changedAttributes(held: Attributes, { change, given, keep }: KeepingSet): Attributes {
   const own = attributesOf(change) ?? NO_ATTRIBUTES;
-  const kept = given.tags !== undefined ? [] : held.tags.filter(({ text }) => !hasTag(own, text));
+  const kept = given.tags !== undefined ? [] : tagsBeyond(held, own);
   const tags = [...own.tags, ...kept];
   checkTagCount(tags);
   return {

@@ -4,10 +4,12 @@
 
 import { randomInt } from "node:crypto";
 import type { Grants } from "../../base/connection/acl-grants.ts";
-import type { CacheError } from "../../base/errors.ts";
+import { CacheError } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hashing/hash.ts";
 import { Prng } from "../../base/hashing/prng.ts";
+import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
+import { storesLongHeader } from "../../core/shared/entry-metadata.ts";
 import type { Now } from "../../core/state-machine.ts";
 import { dialLink } from "../../io/links/link-dial.ts";
 import { allowManyListeners } from "../../io/time/abort-signals.ts";
@@ -209,15 +211,26 @@ export class ClientDriver {
   start(request: CallRequest, deadlineMs: number, caller: Waiter, now?: Now): number {
     this.#batches.flush();
     const waiter = this.#near?.calling(request, caller) ?? caller;
-    if (this.#runner.isOver || (this.isClosed && waiter.isSubCall !== true)) {
-      const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
-      this.#calls.refuse(waiter, isRead ? closedError() : closedError("no"));
+    const refusal = this.#refusalOf(request, waiter);
+    if (refusal !== undefined) {
+      this.#calls.refuse(waiter, refusal);
       return this.#calls.skipId();
     }
     const callId = this.#calls.enter(waiter);
     const { priority, isPatient } = caller;
     this.#runner.feed({ kind: "call", callId, request, deadlineMs, priority, isPatient }, now);
     return callId;
+  }
+
+  #refusalOf(request: CallRequest, { isSubCall }: Waiter): CacheError | undefined {
+    if (this.#runner.isOver || (this.isClosed && isSubCall !== true)) {
+      const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
+      return isRead ? closedError() : closedError("no");
+    }
+    if (request.kind !== "write" || !storesLongHeader(request.change) || this.core.allSpeak(PROTOCOL_3))
+      return undefined;
+    const message = "Cannot store over 255 tags, or over 16 KiB of tags, until all nodes run 0.12.0 or later";
+    return new CacheError("ERR_UNSUPPORTED", message, { applied: "no" });
   }
 
   /** Cancels calls. Ignores calls that have ended. */

@@ -18,10 +18,12 @@
 // would not see the load end, so it grants every claim.
 
 import type { Outbox } from "../cluster/outbox.ts";
+import { PROTOCOL_3 } from "../messages/protocol.ts";
 import type { ClaimReply } from "../messages/replies.ts";
 import { ABANDONED_REST_MS, type ClaimRequest, type ReleaseRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Found } from "../read/reads.ts";
+import { hasLongHeader } from "../shared/entry-metadata.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import { isFresh as isFreshAt } from "../store/entry.ts";
 
@@ -80,6 +82,8 @@ export class LoadLeases {
   readonly #loads = new Map<string, Load>();
   /** When each holder or waiter last sent a message. */
   readonly #heardMs = new Map<ClientHandle, number>();
+  /** The connected clients of the previous release. */
+  readonly #outdated = new Set<ClientHandle>();
   #waiterCount = 0;
 
   constructor(parts: LoadLeasesParts) {
@@ -93,6 +97,10 @@ export class LoadLeases {
   /** Whether a client holds the key's lease. */
   isLoading(key: string): boolean {
     return this.#loads.get(key)?.holder !== undefined;
+  }
+
+  opened(client: ClientHandle, protocol: number): void {
+    if (protocol < PROTOCOL_3) this.#outdated.add(client);
   }
 
   claim(client: ClientHandle, request: ClaimRequest, now: Now): void {
@@ -113,7 +121,10 @@ export class LoadLeases {
     const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRefresh && entry === undefined);
     const isTakeover = request.isEarly && request.waitMs > 0 && entry === undefined && load?.version !== 0;
     const isBackingOff = entry !== undefined && load !== undefined && now.monoMs < load.backoffUntilMs;
-    if (isFresh && !(request.isEarly && isFree && !isBackingOff)) {
+    if (entry !== undefined && hasLongHeader(entry) && this.#outdated.has(client)) {
+      // The client would take the entry for a cached miss. After this failure it runs its loader.
+      this.#parts.outbox.reply(client, { ...TOO_MANY_TAGS, id: request.id });
+    } else if (isFresh && !(request.isEarly && isFree && !isBackingOff)) {
       this.#answer(client, request, "fresh", entry);
     } else if (found === undefined) {
       // This node may be cut off. If no other can read the key either, the client loads without a lease.
@@ -248,6 +259,7 @@ export class LoadLeases {
   }
 
   closed(client: ClientHandle, now: Now): void {
+    this.#outdated.delete(client);
     if (!this.#heardMs.delete(client)) return;
     for (const [key, load] of this.#loads) {
       const staying = load.waiters.filter((waiter) => waiter.client !== client);
@@ -282,6 +294,12 @@ const NO_QUORUM = Object.freeze({
   message: "Too few replicas of the key can be reached",
   applied: "no",
   elsewhere: false,
+} as const);
+
+const TOO_MANY_TAGS = Object.freeze({
+  ...NO_QUORUM,
+  code: "ERR_UNSUPPORTED",
+  message: "The entry has more tags than this client can read: upgrade the client",
 } as const);
 
 const NO_BYTES = new Uint8Array(0);

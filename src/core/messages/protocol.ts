@@ -5,6 +5,7 @@
 // something new (`ClusterView.speaks`, `NodeLink.speaks`), and otherwise does what the previous release does.
 // RELEASING.md says how to raise the numbers.
 
+import { storesLongHeader } from "../shared/entry-metadata.ts";
 import { type GossipMessage, recordsOf } from "./members.ts";
 import type { Message } from "./message.ts";
 import type { Topology, TopologyUpdate } from "./replies.ts";
@@ -33,6 +34,10 @@ const ADDED: Additions = {
   digestQuery: true,
   digestReply: true,
   promised: ({ history }) => history?.writes.flat().some(({ isDecided }) => isDecided) === true,
+
+  // A node of the previous release would drop the tags of a counter or collection that it creates.
+  write: ({ change }) => storesLongHeader(change),
+  forward: ({ request }) => request.kind === "write" && storesLongHeader(request.change),
 };
 
 /**

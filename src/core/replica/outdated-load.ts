@@ -3,7 +3,13 @@
 // the result can have tags that its base lacks, and only the rules show whether those were invalidated.
 
 import type { Change, Entry } from "../messages/values.ts";
-import { dataVersionOf, hasMetadata, isFromLoader, tagHashesOf } from "../shared/entry-metadata.ts";
+import {
+  dataVersionOf,
+  hashesBeyond,
+  hasMetadata,
+  isFromLoader,
+  tagHashesOf,
+} from "../shared/entry-metadata.ts";
 import type { Store } from "../store/store.ts";
 
 /** Whether the change stores a load during which its tag or prefix may have been invalidated. */
@@ -22,5 +28,5 @@ export function addsTags(
   if (!hasMetadata(format, value) || dataVersionOf({ format, value, version: 0 }) !== base?.version)
     return false;
   const known = hasMetadata(base.format, base.value) ? tagHashesOf(base.value) : [];
-  return tagHashesOf(value).some((hash) => !known.includes(hash));
+  return hashesBeyond(tagHashesOf(value), known).length > 0;
 }

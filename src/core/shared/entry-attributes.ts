@@ -2,6 +2,7 @@
 // and `evictLast`. A node keeps them through an edit of one key. A caller that computes the new value itself,
 // and stores it under another key, with other attributes or in a transaction, has to attach them.
 
+import { asciiText } from "../../base/text/utf8.ts";
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
   type CopySource,
@@ -70,12 +71,13 @@ export function isSameAttributes(
     one.isPinned === other.isPinned &&
     one.isEvictedLast === other.isEvictedLast &&
     one.tags.length === other.tags.length &&
-    one.tags.every((tag) => hasTag(other, tag.text))
+    tagsBeyond(one, other).length === 0
   );
 }
 
-export function hasTag({ tags }: Attributes, text: Uint8Array): boolean {
-  return tags.some(
-    (tag) => tag.text.length === text.length && tag.text.every((byte, at) => byte === text[at]),
-  );
+/** The tags of `one` that `other` lacks. */
+export function tagsBeyond(one: Attributes, other: Attributes): Attributes["tags"] {
+  if (one.tags.length === 0) return one.tags;
+  const known = new Set(other.tags.map(({ text }) => asciiText(text)));
+  return one.tags.filter(({ text }) => !known.has(asciiText(text)));
 }

@@ -135,10 +135,12 @@ export class InvalidationTable {
     if (this.#tags.size + this.#tagged.version === 0 || !hasMetadata(format, value)) return newest;
     const hashes = tagHashesOf(value);
     if (hashes.length > 0) newest = newerOf(newest, this.#tagged);
+    let texts: readonly Uint8Array[] | undefined;
     for (let index = 0; index < hashes.length; index++) {
       const rules = this.#tags.get(hashes[index]!);
       if (rules === undefined) continue;
-      const checksum = tagChecksumOf(tagsOf(value)[index]!);
+      texts ??= tagsOf(value);
+      const checksum = tagChecksumOf(texts[index]!);
       for (const rule of rules)
         if (rule.checksum === 0 || rule.checksum === checksum) newest = newerOf(newest, rule);
     }

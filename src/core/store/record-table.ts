@@ -11,7 +11,7 @@ import { assert } from "../../base/assert.ts";
 import { codeUnitAt } from "../../base/text/code-units.ts";
 import { emptyAtOf, HEADER_BYTES_MAX, headerOf, mayBeCollection } from "../collections/collection-format.ts";
 import type { Entry } from "../messages/values.ts";
-import { METADATA_BYTES_MAX, metadataBytesOf } from "../shared/entry-metadata.ts";
+import { METADATA_FIELDS_BYTES, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { DatabaseCounts } from "./database-counts.ts";
 import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
 import { type KeyBuffer, readKey } from "./key-buffer.ts";
@@ -271,7 +271,7 @@ export class RecordTable {
     // The first chunk of a large value may be very short, so join chunks until the headers are whole.
     for (let number = 1; number < chunkCountAt(words, at); number++) {
       const headersEnd = metadataBytesOf({ format: formatAt(words, at), value }) + HEADER_BYTES_MAX;
-      if (value.length >= Math.max(METADATA_BYTES_MAX, headersEnd)) break;
+      if (value.length >= Math.max(METADATA_FIELDS_BYTES, headersEnd)) break;
       const next = this.#bytesOfChunk(words[first + number]!);
       const both = new Uint8Array(value.length + next.length);
       both.set(value);

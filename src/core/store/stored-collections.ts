@@ -16,7 +16,7 @@ import {
 } from "../collections/open-collection.ts";
 import { packSelected, parseSelection } from "../collections/selection.ts";
 import type { Entry } from "../messages/values.ts";
-import { bareValue, metadataBytesOf } from "../shared/entry-metadata.ts";
+import { bareValue, hasLongHeader, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { type EntryVersion, isPrepared, isSameVersion } from "./entry.ts";
 import type { RecordTable } from "./record-table.ts";
 import type { Patch } from "./store.ts";
@@ -142,7 +142,7 @@ export class StoredCollections {
   #outlineOf(ref: number, key: string): Uint8Array | undefined {
     if (!this.#isSelectable(ref, key)) return undefined;
     const prefix = this.#table.valuePrefixOf(ref);
-    const header = headerOf(prefix);
+    const header = hasLongHeader(prefix) ? undefined : headerOf(prefix);
     return header && prefix.value?.slice(0, metadataBytesOf(prefix) + headerBytes(header.layout));
   }
 

@@ -4,10 +4,11 @@
 //
 // 1. A head is never stored or returned to a client as a value.
 // 2. A client may store the marker's bytes. Taking such a value for a head costs a second read, and no more.
+// 3. A value with a long header has neither head nor outline. Release 0.11.0 would take one for the value.
 
 import { compareBytes, headerOf } from "../collections/collection-format.ts";
 import type { Content } from "../messages/values.ts";
-import { metadataBytesOf } from "../shared/entry-metadata.ts";
+import { hasLongHeader, metadataBytesOf } from "../shared/entry-metadata.ts";
 
 /** The selection that returns a collection's outline, or the head of another large value. */
 export const HEAD: Uint8Array = Uint8Array.of(0);
@@ -27,7 +28,8 @@ export function selectsHead(select: Uint8Array | undefined): boolean {
  */
 export function valueHeadOf(prefix: Value, size: number): Uint8Array | undefined {
   const metadataSize = metadataBytesOf(prefix);
-  if (prefix.value === undefined || size <= metadataSize + MARKER.length) return undefined;
+  if (prefix.value === undefined || size <= metadataSize + MARKER.length || hasLongHeader(prefix))
+    return undefined;
   const head = new Uint8Array(metadataSize + MARKER.length);
   head.set(prefix.value.subarray(0, metadataSize));
   head.set(MARKER, metadataSize);

@@ -3,10 +3,15 @@ import { pack, unpack } from "msgpackr";
 import { describe, expect, test } from "vitest";
 import type { ValueFormat } from "../../../../src/core/messages/values.ts";
 import {
+  appendixOf,
   bareValue,
   dataVersionOf,
   freshUntil,
+  hasLongHeader,
   hasMetadata,
+  isLoadPlaceholder,
+  isNegativeOrPlaceholder,
+  isPinned,
   loadMsOf,
   type Metadata,
   staleMsOf,
@@ -14,6 +19,8 @@ import {
   TAGS_MAX,
   tagHashesOf,
   tagsOf,
+  withAppendix,
+  withDataVersion,
   withMetadata,
   withMetadataOf,
 } from "../../../../src/core/shared/entry-metadata.ts";
@@ -44,6 +51,47 @@ describe("Entry metadata", () => {
         expect(bareValue({ format: 0, value: wrapped })).toEqual({ format: inner, value });
       }),
     );
+  });
+
+  const tagsOfSize = (count: number, size: number): Metadata["tags"] =>
+    Array.from({ length: count }, (_, hash) => ({ hash, text: new Uint8Array(size).fill(hash) }));
+
+  test.each([
+    [64, TAG_BYTES_MAX, false],
+    [65, TAG_BYTES_MAX, true],
+    [255, 60, false],
+    [256, 1, true],
+    [TAGS_MAX, TAG_BYTES_MAX, true],
+  ])("keeps %i tags of %i bytes through every edit, with a long header: %s", (count, size, isLong) => {
+    const tags = tagsOfSize(count, size);
+    const given = { staleMs: 5, loadMs: 0, tags, isPinned: true };
+    const empty = {
+      format: 0,
+      value: withMetadata(Uint8Array.of(1), 2, { ...given, isNegative: true }),
+    } as const;
+    const header = withAppendix(empty.value, Uint8Array.of(8, 9));
+    const next = { format: 1, value: Uint8Array.of(65) } as const;
+
+    const edited = withDataVersion(withDataVersion(withMetadataOf({ format: 0, value: header }, next), 7), 0);
+
+    expect([isNegativeOrPlaceholder(empty), isLoadPlaceholder(empty)]).toEqual([true, false]);
+    expect([hasLongHeader(edited), isNegativeOrPlaceholder(edited)]).toEqual([isLong, false]);
+    expect([bareValue(edited), appendixOf(edited.value)]).toEqual([next, Uint8Array.of(8, 9)]);
+    expect([isPinned(edited), staleMsOf(edited.value)]).toEqual([true, 5]);
+    expect(tagHashesOf(edited.value)).toEqual(tags.map(({ hash }) => hash));
+    expect(tagsOf(edited.value)).toEqual(tags.map(({ text }) => text));
+  });
+
+  test("withMetadata writes a long header in the layout that snapshots hold", () => {
+    const wrapped = withMetadata(Uint8Array.of(65), 1, { staleMs: 2, loadMs: 3, tags: tagsOfSize(256, 1) });
+
+    expect(Buffer.from(wrapped.subarray(0, 45)).toString("hex")).toBe(
+      "c9 00000620 54 01 c0 000000000002 00000003 00 001d 0000000000000000 c1 01 0100 00000625 00000000 00000001".replaceAll(
+        " ",
+        "",
+      ),
+    );
+    expect([...wrapped.subarray(-5)]).toEqual([1, 254, 1, 255, 65]);
   });
 
   test("hasMetadata is false for plain msgpack values and for other formats", () => {
