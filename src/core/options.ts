@@ -84,6 +84,8 @@ export interface NodeCoreOptions {
   readonly defaultRead: ReadMode;
   /** The largest value that the node accepts. @default 8 MiB */
   readonly valueBytesMax: number;
+  /** The largest collection. @default valueBytesMax */
+  readonly collectionBytesMax: number;
   readonly membership: MembershipOptions;
   readonly replication: ReplicationOptions;
 }
@@ -165,6 +167,7 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
   if (!isMemberId(input.id)) {
     throw invalidOption("name", "1 to 64 characters of A-Z a-z 0-9 . _ -", input.id);
   }
+  const valueBytesMax = input.valueBytesMax ?? 8 * 1024 * 1024;
   const options: NodeCoreOptions = {
     id: interned(input.id),
     address: input.address,
@@ -181,7 +184,8 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
     replicas: input.replicas ?? 3,
     defaultWrite: input.defaultWrite ?? "quorum",
     defaultRead: input.defaultRead ?? "one",
-    valueBytesMax: input.valueBytesMax ?? 8 * 1024 * 1024,
+    valueBytesMax,
+    collectionBytesMax: input.collectionBytesMax ?? valueBytesMax,
     membership: resolveMembership(input.membership ?? {}),
     replication: Object.freeze({ ...REPLICATION_DEFAULTS, ...input.replication }),
   };

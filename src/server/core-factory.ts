@@ -15,7 +15,7 @@ import { SegmentStore } from "../core/store/segment-store.ts";
 import { type Store, type StoreWatch, watchBoth } from "../core/store/store.ts";
 import { readNow } from "../io/time/clock.ts";
 import type { NodeLogger } from "./observability/logger.ts";
-import { type ResolvedNodeOptions, storeOptionsOf } from "./options.ts";
+import { collectionBytesMaxOf, type ResolvedNodeOptions, storeOptionsOf } from "./options.ts";
 import { entryAllocator } from "./resources/entry-allocator.ts";
 import type { RestoredStore } from "./restored-store.ts";
 
@@ -87,6 +87,7 @@ export function coreOptions(
     defaultWrite: options.write,
     defaultRead: options.read,
     valueBytesMax: options.valueBytesMax,
+    collectionBytesMax: collectionBytesMaxOf(options),
     membership: options.membership,
     replication: options.replication,
   });

@@ -18,6 +18,7 @@ import { isRecord } from "../base/is-record.ts";
 import { nearestName } from "../base/text/did-you-mean.ts";
 import { shortenName } from "../base/text/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../base/text/units.ts";
+import { COLLECTION_BYTES_DEFAULT } from "../core/collections/collection-format.ts";
 import type { NodeEvent } from "../core/events.ts";
 import { isSingleName } from "../core/membership/bootstrap-election.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
@@ -140,6 +141,7 @@ export interface NodeOptions {
   readonly tls?: NodeTls | NodeTlsFiles | undefined;
   /**
    * Maximum size of a value, in bytes or as `"8mb"`; at most 256 MiB. It is capped at about half of `memory`.
+   * Unless it is below 8 MiB, a collection may also reach 64 MiB, or a quarter of `memory` if that is less.
    * @default 8 MiB, or a quarter of `memory` when that is less
    */
   readonly valueBytesMax?: number | string | undefined;
@@ -338,6 +340,12 @@ export function resolveNodeOptions(
     throw invalidOption("valueBytesMax", `at most memory (${memoryBytes} bytes)`, valueBytesMax);
   checkPairs(input, options, seeds);
   return Object.freeze(options);
+}
+
+/** The largest collection. A limit on values that is below the default holds for collections too. */
+export function collectionBytesMaxOf({ valueBytesMax, memoryBytes }: ResolvedNodeOptions): number {
+  const bytes = Math.min(COLLECTION_BYTES_DEFAULT, Math.floor(memoryBytes / 4));
+  return valueBytesMax < VALUE_BYTES_DEFAULT ? valueBytesMax : Math.max(valueBytesMax, bytes);
 }
 
 function checkPairs(input: NodeOptions, options: ResolvedNodeOptions, seeds: readonly string[]): void {

@@ -2,6 +2,7 @@
 // no resources, and a frame may be only as large as the largest legitimate message. The limits on the
 // lists in a message are in `core/messages/limits.ts`.
 
+import { collectionBytesBound } from "../core/collections/collection-format.ts";
 import type { Path } from "../core/messages/message.ts";
 
 /** Longest key in UTF-8 bytes. A longer one makes the frame invalid; clients check before they send. */
@@ -38,7 +39,13 @@ export interface LinkLimits {
    * (WebSocket code 1009). A sender drops any single message that would exceed the limit.
    */
   readonly frameBytesMax: Readonly<Record<Path, number>>;
-  /** Maximum unsent bytes per connection, by connection type. A peer that exceeds it is disconnected. */
+  readonly valueBytesMax: number;
+  /** The largest frame that the previous release accepts. */
+  readonly previousFrameBytesMax: number;
+  /**
+   * Maximum unsent bytes per connection, by connection type. A peer that exceeds it is disconnected. While
+   * a collection that is larger than any other value is unsent, there is further room for two of its size.
+   */
   readonly outputBytesMax: Readonly<Record<Path, number>>;
   /**
    * Backpressure: maximum bytes of unsent replies, summed over all clients of a node. While the sum is over
@@ -65,8 +72,16 @@ export interface LinkLimits {
 export function resolveLinkLimits(valueBytesMax: number = VALUE_BYTES_MAX_DEFAULT): LinkLimits {
   // Twice the largest value, so that a frame holds that value, its key and a batch of smaller messages.
   const data = Math.max(16 * 1024 * 1024, 2 * valueBytesMax);
+  // A write intent holds a collection twice.
+  const collection = collectionBytesBound(valueBytesMax) + 1024 * 1024;
   return Object.freeze({
-    frameBytesMax: Object.freeze({ client: data, peer: data, gossip: 1024 * 1024 }),
+    frameBytesMax: Object.freeze({
+      client: Math.max(data, collection),
+      peer: 2 * collection,
+      gossip: 1024 * 1024,
+    }),
+    valueBytesMax,
+    previousFrameBytesMax: data,
     outputBytesMax: Object.freeze({
       client: 8 * 1024 * 1024 + valueBytesMax,
       peer: Math.max(64 * 1024 * 1024, 4 * valueBytesMax),
@@ -74,7 +89,7 @@ export function resolveLinkLimits(valueBytesMax: number = VALUE_BYTES_MAX_DEFAUL
     }),
     unreadBytesMax: Math.max(32 * 1024 * 1024, 4 * valueBytesMax),
     readerStallMs: 10_000,
-    unfinishedBytesMax: Math.max(48 * 1024 * 1024, 6 * valueBytesMax),
+    unfinishedBytesMax: Math.max(collection, 6 * valueBytesMax),
     handshakeMs: 2_000,
     handshakesMax: 1_024,
     connectionsMax: 16_384,

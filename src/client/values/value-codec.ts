@@ -7,7 +7,11 @@
 
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
-import { collectionKindOf, fieldPayload } from "../../core/collections/collection-format.ts";
+import {
+  collectionBytesBound,
+  collectionKindOf,
+  fieldPayload,
+} from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
 import { bareValue, hasMetadata } from "../../core/shared/entry-metadata.ts";
 import { CollectionValue, decodeCollection, encodeCollection } from "./collection-value.ts";
@@ -49,11 +53,12 @@ const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
  * @throws {CacheError} ERR_INVALID_ARGUMENT for an unstorable value; ERR_TOO_LARGE beyond `bytesMax`
  */
 export function encodeValue(value: unknown, bytesMax: number, useRecords = false): EncodedValue {
-  const encoded =
-    value instanceof CollectionValue
-      ? { format: VALUE_FORMAT.msgpack, bytes: encodeCollection(value, (one) => encodeField(one, bytesMax)) }
-      : encode(value, bytesMax, useRecords);
-  if (encoded.bytes.length > bytesMax) throw tooLarge(encoded.bytes.length, bytesMax);
+  const isCollection = value instanceof CollectionValue;
+  const encoded = isCollection
+    ? { format: VALUE_FORMAT.msgpack, bytes: encodeCollection(value, (one) => encodeField(one, bytesMax)) }
+    : encode(value, bytesMax, useRecords);
+  const limit = isCollection ? collectionBytesBound(bytesMax) : bytesMax;
+  if (encoded.bytes.length > limit) throw tooLarge(encoded.bytes.length, limit);
   return encoded;
 }
 

@@ -90,7 +90,7 @@ export function memberCountOf({ members }: CollectionEdit): number {
 
 /** The error for a collection with too many members or bytes; `undefined` if it is within the limits. */
 export function excessOf(
-  { kind, size, byteLength }: Collection,
+  { kind, size, byteLength }: Pick<Collection, "kind" | "size" | "byteLength">,
   { bytesMax, membersMax }: CollectionLimits,
 ): Refusal | undefined {
   if (size <= membersMax && byteLength <= bytesMax) return undefined;

@@ -18,6 +18,7 @@ import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
 import { isPreparing } from "../store/entry.ts";
+import type { CollectionLimits } from "./collection-edits.ts";
 import { memberCountOf } from "./collection-edits.ts";
 import { type EarlyBallot, PaxosProposer } from "./paxos-proposer.ts";
 import { mayBeDone, type ProposedWrite } from "./proposed-batch.ts";
@@ -53,7 +54,7 @@ interface Reservation {
 export interface KeyQueuesPorts {
   /** Whether this node normally runs Paxos for the slot, and so may skip the prepare phase. */
   isUsualProposer(slot: Slot): boolean;
-  valueBytesMax(): number;
+  readonly collectionLimits: () => CollectionLimits;
 }
 
 /** Serialises each key's writes: one Paxos batch, or one write without Paxos, runs at a time. */
@@ -207,7 +208,7 @@ export class KeyQueues {
       slot,
       write: request.write,
       deadlineMs: changes.reduce((latest, change) => Math.max(latest, change.deadlineMs), 0),
-      valueBytesMax: this.#ports.valueBytesMax(),
+      limits: this.#ports.collectionLimits,
       isUsualProposer: this.#ports.isUsualProposer(slot),
       hasWaiters: () => queue.waiting.length > 0,
     };

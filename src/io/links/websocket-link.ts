@@ -21,7 +21,7 @@
 import type { Socket } from "node:net";
 import type WebSocket from "ws";
 import type { Message, Path } from "../../core/messages/message.ts";
-import { isInProtocol } from "../../core/messages/protocol.ts";
+import { isInProtocol, PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import { decodeFrame, encodeFrame, releaseFrame } from "../../wire/codec.ts";
 import type { Borrowed } from "../../wire/column-packing.ts";
 import type { FrameCost } from "../../wire/field-codecs.ts";
@@ -127,6 +127,8 @@ export class WebSocketLink implements Link, Writer {
   #queue: Message[] = [];
   #queuedBytes = 0;
   #queuedItems = 0;
+  /** The room beyond `outputBytesMax` for a large collection, until the output has drained. */
+  #extraBytes = 0;
   #isFlushDue = false;
   /** Whether received messages are being handled. The queue is flushed afterwards. */
   #isReceiving = false;
@@ -204,7 +206,9 @@ export class WebSocketLink implements Link, Writer {
     this.#queuedBytes += bytes;
     this.#queuedItems += items;
     const mustCheck = count % CHECK_MESSAGES === 1 || bytes > CHECK_BYTES;
-    if (mustCheck && this.bufferedBytes > this.#parts.limits.outputBytesMax[this.path]) {
+    const { outputBytesMax, valueBytesMax } = this.#parts.limits;
+    if (bytes > valueBytesMax + BATCH_BYTES_MAX) this.#extraBytes = Math.max(this.#extraBytes, 2 * bytes);
+    if (mustCheck && this.bufferedBytes > outputBytesMax[this.path] + this.#extraBytes) {
       this.terminate("slow reader");
     } else if (this.#isClient && count >= FULL_FRAME_MESSAGES) {
       this.flush();
@@ -302,7 +306,8 @@ export class WebSocketLink implements Link, Writer {
     const frame = encodeFrame(batch, borrowed);
     let { length } = frame;
     for (const { bytes } of borrowed) length += bytes.length;
-    if (length > limits.frameBytesMax[this.path]) {
+    const isPrevious = this.remote.protocol < PROTOCOL_3;
+    if (length > limits.frameBytesMax[this.path] || (isPrevious && length > limits.previousFrameBytesMax)) {
       // Batches are already split to fit the frame size limit, so this is a single oversized message.
       for (const message of batch)
         this.#handlers?.onOversized?.(message, `a ${message.kind} of ${length} bytes`);
@@ -340,7 +345,9 @@ export class WebSocketLink implements Link, Writer {
   /** The OS has accepted a frame, so there may be room for more replies. */
   #onSent(): void {
     this.#noteUnread();
-    if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#inbox?.resume();
+    if (this.bufferedBytes > OUTPUT_LOW_BYTES) return;
+    this.#extraBytes = 0;
+    if (this.#parts.webSocket.isPaused) this.#inbox?.resume();
   }
 
   #receive(data: Uint8Array, isBinary: boolean): void {

@@ -10,6 +10,7 @@ import { Collection } from "../../core/collections/collection.ts";
 import {
   COLLECTION_MEMBERS_MAX,
   type CollectionKind,
+  collectionBytesBound,
   type MemberRecord,
   packRecords,
 } from "../../core/collections/collection-format.ts";
@@ -80,7 +81,10 @@ export class CommandKeys {
   constructor(call: Call, entries: ReadonlyMap<string, Got>, { services }: Parameters<KeyHandler>[1]) {
     this.#call = call;
     this.#entries = entries;
-    this.limits = { bytesMax: services.valueBytesMax, membersMax: COLLECTION_MEMBERS_MAX };
+    this.limits = {
+      bytesMax: collectionBytesBound(services.valueBytesMax),
+      membersMax: COLLECTION_MEMBERS_MAX,
+    };
     this.wallMs = services.wallMs();
   }
 

@@ -5,6 +5,7 @@
 // Bounds: the view caches up to `HELD_BYTES_MAX` of the values that it reads. A value that does not fit is
 // read again when needed, and must still have the same version.
 
+import { headerOf } from "../../core/collections/collection-format.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { decide, needsCurrent } from "../../core/replica/compute-write-effect.ts";
@@ -179,7 +180,8 @@ export class KeyView implements Keyspace {
       // A new counter comes with a header, but the view keeps attributes beside the value.
       const isNewCounter = change.type === "increment" && !entry.found;
       const { value, format, expiresAt } = isNewCounter ? bareValue(decision) : decision;
-      if ((value?.length ?? 0) > valueBytesMax)
+      // The commit checks the size of a collection.
+      if ((value?.length ?? 0) > valueBytesMax && headerOf({ format, value }) === undefined)
         return this.fail(localFailure("ERR_TOO_LARGE", `A value may have at most ${valueBytesMax} bytes`));
       const version = entry.version + 1;
       const found = value !== undefined;

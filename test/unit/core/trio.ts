@@ -74,6 +74,7 @@ export class Trio {
         hasLease: () => this.hasLease,
         readLeases: { isHeld: (slot) => a.ring.preferenceList(slot).every(grantsLease), ageMs: () => 0 },
         valueBytesMax: 1_000_000,
+        collectionBytesMax: 1_000_000,
       },
       a.nextId,
     );

@@ -22,6 +22,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "key size": ["wire KEY_BYTES_MAX"],
   "size of a value, collection or published message": [
     "server VALUE_BYTES_DEFAULT",
+    "core/collections COLLECTION_BYTES_DEFAULT",
     "server VALUE_BYTES_MAX",
   ],
   "nesting depth of a value": ["client VALUE_DEPTH_MAX"],

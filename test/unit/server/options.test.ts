@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { describe, expect, test } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { type NodeOptions, resolveNodeOptions } from "../../../src/server/options.ts";
+import { collectionBytesMaxOf, type NodeOptions, resolveNodeOptions } from "../../../src/server/options.ts";
 import { Secret } from "../../../src/server/security/secret.ts";
 import { SLOT, T0, TEST_HASHES, value } from "../../support/contract/store-contract.ts";
 
@@ -217,4 +217,16 @@ describe("Secret", () => {
     expect(`${new Secret("x")}`).toBe("***");
     expect(JSON.stringify({ secret: new Secret("x") })).toBe('{"secret":"***"}');
   });
+});
+
+test.each([
+  [{}, 64],
+  [{ memory: "4gb" }, 64],
+  [{ memory: "64mb" }, 16],
+  [{ memory: "8mb" }, 2],
+  [{ valueBytesMax: "1mb" }, 1],
+  [{ valueBytesMax: "16mb" }, 64],
+  [{ valueBytesMax: "100mb" }, 100],
+])("collectionBytesMaxOf returns for %j a limit of %i MiB", (options, mebibytes) => {
+  expect(collectionBytesMaxOf(resolve(options))).toBe(mebibytes * 1024 ** 2);
 });

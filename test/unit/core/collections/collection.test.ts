@@ -44,11 +44,12 @@ function editOf(
   return { type: "edit", operation, members, by, ttlMs: 0, metadata: undefined };
 }
 
-function apply(changes: readonly Change[], held?: Pick<Entry, "format" | "value">, valueBytesMax = 2 ** 23) {
+function apply(changes: readonly Change[], held?: Pick<Entry, "format" | "value">, bytesMax = 2 ** 23) {
   const requests = changes.map(
     (change, index) => ({ key: "k", change, opClient: 1, opSeq: index, attempt: 1 }) as WriteRequest,
   );
-  const inputs = { wallMs: WALL_MS, valueBytesMax, alwaysWritesTombstone: false, isInvalidated: () => false };
+  const limits = () => ({ bytesMax, membersMax: COLLECTION_MEMBERS_MAX });
+  const inputs = { wallMs: WALL_MS, limits, alwaysWritesTombstone: false, isInvalidated: () => false };
   const { outcomes, content, operations } = applyBatch(
     requests,
     held && ({ version: 5, expiresAt: 0, ...held } as Entry),

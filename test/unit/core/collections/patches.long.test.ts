@@ -237,7 +237,7 @@ test("applyEdit names the limit when one edit has too many members", () => {
 
   expect(applyEdit(Collection.empty("set"), { ...adding(), members }, limits)).toMatchObject({
     code: "ERR_TOO_LARGE",
-    message: "The write names 524289 members, more than the 524288 allowed",
+    message: "The write names 1048577 members, more than the 1048576 allowed",
   });
 });
 

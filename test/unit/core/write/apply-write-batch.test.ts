@@ -8,7 +8,7 @@ import { setTo } from "../trio.ts";
 
 const AT = {
   wallMs: WALL_MS,
-  valueBytesMax: 1_024,
+  limits: () => ({ bytesMax: 1_024, membersMax: 1_024 }),
   alwaysWritesTombstone: false,
   isInvalidated: () => false,
 } as const;
