@@ -102,7 +102,7 @@ export class SegmentReclaimer {
   /** Compacts or evicts about `cost` bytes. Stops early once `freeGoal` segments are free. */
   work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
     let rest = cost;
-    while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
+    while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose()))
       rest -= this.#empty(rest, { usesEvicted: 0, sparesLoads: true });
   }
 
@@ -114,8 +114,9 @@ export class SegmentReclaimer {
     const roundsMax = COMPACTIONS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
     for (let round = 0; this.#pool.freeCount < segments; round++) {
       if (round >= roundsMax || futile >= FUTILE_COMPACTIONS_MAX) return false;
-      if (!this.#hasVictim() && !this.#choose(round >= COMPACTIONS_MAX)) return false;
       const usesEvicted = Math.floor(cost / COST_PER_USE);
+      const search = { mustEvict: round >= COMPACTIONS_MAX, isHurried: usesEvicted > 0 };
+      if (!this.#hasVictim() && !this.#choose(search)) return false;
       const sparesLoads = usesEvicted === 0 && round < this.#pool.inUse;
       cost += this.#empty(Number.POSITIVE_INFINITY, { usesEvicted, sparesLoads });
       futile = this.#isEvicting || this.#pool.freeCount > freeMax ? 0 : futile + 1;
@@ -151,10 +152,10 @@ export class SegmentReclaimer {
   }
 
   /** Picks the next segment to empty. */
-  #choose(mustEvict: boolean): boolean {
+  #choose({ mustEvict = false, isHurried = false } = {}): boolean {
     return (
       (!mustEvict && this.#maybeCompact(this.#extraCompactions > 0 ? GAIN_MIN / 2 : GAIN_MIN)) ||
-      this.#maybeEvict() ||
+      this.#maybeEvict(isHurried) ||
       this.#maybeCompact(0.01) ||
       this.#maybeDropTombstones()
     );
@@ -172,8 +173,8 @@ export class SegmentReclaimer {
     return this.#begin(emptiest, false);
   }
 
-  #maybeEvict(): boolean {
-    const segment = this.order.next();
+  #maybeEvict(isHurried: boolean): boolean {
+    const segment = this.order.next({ isHurried });
     return segment !== NONE && this.#begin(segment, true);
   }
 
