@@ -10,10 +10,10 @@
 // Source: single-server changes in Raft (Ongaro 2014, 4.1), for all slots together.
 // Rejected: joint quorums, for which every count of a majority would need two lists.
 
-import { allSlots, type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
 import type { MemberRecord } from "../messages/members.ts";
 import { isOutgoing, stepOf } from "../messages/transit.ts";
-import { rememberByLists } from "./memoize-list-pairs.ts";
+import type { ListPairs } from "./list-pairs.ts";
 import { PreferenceListInterner } from "./preference-list-interner.ts";
 import type { PreferenceLists } from "./preference-lists.ts";
 
@@ -46,7 +46,7 @@ export function endMembersOf(
 
 /** Returns each slot's replicas in the members' step, and its owner as an index into `members`. */
 export function computeSteppedLists(
-  ends: Ends<{ preferenceList(slot: Slot): List }>,
+  ends: ListPairs,
   { members, copies }: { readonly members: readonly Member[]; readonly copies: number },
 ): PreferenceLists & { readonly owners: Uint16Array } {
   const byId = new Map(members.map((member, index) => [member.id, { ...member, index }]));
@@ -56,16 +56,17 @@ export function computeSteppedLists(
     memberOf: (id: MemberId) => byId.get(id)!,
   };
   const lists = new PreferenceListInterner([...byId.keys()]);
-  const placed = rememberByLists((first, last) => {
-    const row = exchanged(first, last, rules).map((id) => byId.get(id)!.index);
-    return { index: lists.intern(row), owner: row[0]! };
+  const placed = ends.distinct.map(({ before, after, slots }) => {
+    const row = exchanged(before, after, rules).map((id) => byId.get(id)!.index);
+    const index = lists.intern(row);
+    lists.distinct[index]!.slots += slots;
+    return { index, owner: row[0]! };
   });
   const [indexes, owners] = [new Uint16Array(SLOT_COUNT), new Uint16Array(SLOT_COUNT)];
-  for (const slot of allSlots()) {
-    const { index, owner } = placed(ends.first.preferenceList(slot), ends.last.preferenceList(slot));
+  for (let slot = 0; slot < SLOT_COUNT; slot++) {
+    const { index, owner } = placed[ends.indexes[slot]!]!;
     indexes[slot] = index;
     owners[slot] = owner;
-    lists.distinct[index]!.slots++;
   }
   return { distinct: lists.distinct, indexes, owners };
 }

@@ -15,11 +15,11 @@
 
 import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hashing/hash.ts";
-import { allSlots, compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/text/string-interning.ts";
 import { stepOf, type Transit, transitText } from "../messages/transit.ts";
 import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
-import { rememberByLists } from "./memoize-list-pairs.ts";
+import { type ListPairs, pairLists } from "./list-pairs.ts";
 import type { ListCount } from "./preference-list-interner.ts";
 import { computePreferenceLists, type PreferenceLists } from "./preference-lists.ts";
 import { computeSteppedLists, type Ends, endMembersOf } from "./ring-steps.ts";
@@ -82,7 +82,7 @@ export class Ring {
   readonly #ownedSlots = new Map<MemberId, readonly Slot[]>();
   #replicaCounts: Uint32Array | undefined;
   #lastPlaces: { readonly id: MemberId; readonly places: Uint16Array } | undefined;
-  #lastCompared: { readonly id: RingId; readonly keepsQuorums: boolean } | undefined;
+  #lastPaired: { readonly id: RingId; readonly pairs: ListPairs } | undefined;
 
   /**
    * Builds the ring of these members, given in any order. Costs a few milliseconds.
@@ -120,7 +120,7 @@ export class Ring {
     const build = (end: readonly RingMember[]) => Ring.build(end, parameters, hashes, known);
     this.ends = ends && { first: build(ends.first), last: build(ends.last) };
     const { owners, distinct, indexes } = this.ends
-      ? computeSteppedLists(this.ends, this)
+      ? computeSteppedLists(this.ends.first.#pairedWith(this.ends.last), this)
       : this.#place(hashes);
     this.#ownedCounts = new Uint32Array(members.length);
     for (const { list, slots } of distinct) this.#ownedCounts[this.#indexes.get(list[0]!)!]! += slots;
@@ -186,16 +186,19 @@ export class Ring {
 
   /** Whether a majority of each slot's replicas in `next` are its replicas already. */
   keepsQuorumsIn(next: Ring): boolean {
-    if (this.#lastCompared?.id !== next.id) {
-      const keeps = rememberByLists(
-        (own, other) => 2 * other.filter((id) => own.includes(id)).length > other.length,
-      );
-      const keepsQuorums = allSlots().every((slot) =>
-        keeps(this.preferenceList(slot), next.preferenceList(slot)),
-      );
-      this.#lastCompared = { id: next.id, keepsQuorums };
-    }
-    return this.#lastCompared.keepsQuorums;
+    return this.#pairedWith(next).distinct.every(
+      ({ before, after }) => 2 * after.filter((id) => before.includes(id)).length > after.length,
+    );
+  }
+
+  #pairedWith(next: Ring): ListPairs {
+    const listsOf = (ring: Ring): PreferenceLists => ({
+      distinct: ring.distinctLists,
+      indexes: ring.#listIndexes,
+    });
+    if (this.#lastPaired?.id !== next.id)
+      this.#lastPaired = { id: next.id, pairs: pairLists(listsOf(this), listsOf(next)) };
+    return this.#lastPaired.pairs;
   }
 
   /** The number of slots that `id` owns; 0 for non-members. */
