@@ -56,7 +56,7 @@ async function checkStall(seed: number, isUnordered: boolean): Promise<void> {
   const port = new SimulatedConnections(chance, { isUnordered, delay: () => chance.float() });
   const write = vi.spyOn(port.keyspace, "write");
   const socket = new EventEmitter();
-  const commands = Array.from({ length: 40 }, (_, index) => drawWrites(chance, index)).flat();
+  const commands = Array.from({ length: 200 }, (_, index) => drawWrites(chance, index)).flat();
   const waiting = [0, 1].map(() => send(port.connect(), ...Array(20).fill(["append", "log", "w"])));
   const closing = send(port.connect(socket), ...commands);
   await pass(port, 8 * chance.float());
@@ -71,7 +71,7 @@ async function checkStall(seed: number, isUnordered: boolean): Promise<void> {
 
   const late = write.mock.calls.filter(
     ([key, change]) =>
-      key !== "log" ||
+      (key !== "log" && change.type !== "reserve") ||
       textOf(change)
         .match(/x\d+;/g)
         ?.some((x) => !before.join().includes(x)),

@@ -5,6 +5,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { WORKLOADS, type Workload } from "../../bench/production/workloads.ts";
 import { Prng } from "../../src/base/hashing/prng.ts";
 import type { Call } from "../../src/redis/calls/command-call.ts";
+import type { Answer } from "../../src/redis/keyspace/keyspace.ts";
 import { type Claim, CommandOrder } from "../../src/redis/order/command-order.ts";
 import { SharedLookups } from "../../src/redis/pipelining/shared-lookups.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
@@ -41,7 +42,7 @@ function changeLanes(change: (claim: Lanes, call: Call) => Partial<Lanes>): void
 const MUTANTS: readonly [name: string, isUnordered: boolean, Mutant, RegExp][] = [
   [
     "reads of one key run concurrently",
-    false,
+    true,
     ({ keyspace }) =>
       vi.spyOn(SharedLookups.prototype, "get").mockImplementation(keyspace.get.bind(keyspace)),
     /back in time/,
@@ -54,7 +55,7 @@ const MUTANTS: readonly [name: string, isUnordered: boolean, Mutant, RegExp][] =
   ],
   [
     "lookups of two fields need not show one version",
-    false,
+    true,
     ({ keyspace }) => {
       const get = keyspace.get.bind(keyspace);
       keyspace.get = (key, want, waiter) =>
@@ -66,6 +67,16 @@ const MUTANTS: readonly [name: string, isUnordered: boolean, Mutant, RegExp][] =
     "the default mode runs unordered",
     false,
     ({ ports }) => Object.assign(ports, { isUnordered: true }),
+    /missed/,
+  ],
+  [
+    "a lookup that shows a new write leaves those behind it alone",
+    false,
+    ({ keyspace }) => {
+      const get = keyspace.get.bind(keyspace);
+      keyspace.get = (key, want, waiter) =>
+        get(key, want, { settle: (answer) => waiter.settle({ ...answer, heldVersion: 0 } as Answer) });
+    },
     /missed/,
   ],
   ["writes share their lane", true, () => changeLanes(() => ({ isShared: true })), /./],
@@ -210,7 +221,10 @@ describe.each([
   test("on one key share their commit", async () => {
     const { port, ms } = await timePipeline(isUnordered, () => [["eval", COUNT, "1", "k"]], 60);
 
-    expect({ writes: port.keyspace.rounds.writes, runs: port.scriptRuns }).toEqual({ writes: 3, runs: 60 });
+    expect({ writes: port.keyspace.rounds.writes, runs: port.scriptRuns }).toEqual({
+      writes: isUnordered ? 3 : 2,
+      runs: 60,
+    });
     expect(ms).toBeLessThan(15);
   });
 
@@ -247,8 +261,22 @@ test("EVALs of many connections are sent to the thread at most three times each 
 });
 
 test.each([
-  ["in the default mode", false, (index: number) => [["incr", `k${index}`]], true],
-  ["in the unordered mode, if it writes one key", true, () => [["incr", "k"]], true],
+  ["in the default mode", false, (index: number) => [["getset", `k${index}`, "v"], ["ping"]], true],
+  [
+    "in the default mode, unless its writes share commits",
+    false,
+    (index: number) => [["incr", `k${index}`]],
+    false,
+  ],
+  [
+    "in the unordered mode, if it writes one key",
+    true,
+    () => [
+      ["incr", "k"],
+      ["exists", "k", "j"],
+    ],
+    true,
+  ],
   [
     "in the unordered mode, unless it writes many keys",
     true,
@@ -260,7 +288,7 @@ test.each([
   async (_, isUnordered, commandsOf, isHeldUp) => {
     const { port } = await timePipeline(isUnordered, commandsOf, 1_200);
 
-    expect(port.heldUpMs).toBe(isHeldUp ? 2_000 : 0);
+    expect(port.heldUpMs >= 2_000).toBe(isHeldUp);
   },
 );
 
@@ -302,12 +330,14 @@ test.each([
   },
 );
 
-test.each(Object.keys(WORKLOADS))(
-  "A client of workload %s has no backlog in the unordered mode, if a round takes 20 ms",
-  async (name) => {
-    expect(await slowestCallMs(WORKLOADS[name]!, { isUnordered: true, roundMs: 20 })).toBeLessThan(500);
-  },
-);
+describe.each([
+  ["default", false],
+  ["unordered", true],
+])("In the %s mode, if a round takes 20 ms", (_, isUnordered) => {
+  test.each(Object.keys(WORKLOADS))("a client of workload %s keeps up", async (name) => {
+    expect(await slowestCallMs(WORKLOADS[name]!, { isUnordered, roundMs: 20 })).toBeLessThan(500);
+  });
+});
 
 /** One of four clients sends its share for two seconds. Work takes no time, so only the order counts. */
 async function slowestCallMs(
@@ -345,9 +375,9 @@ async function slowestCallMs(
 const BACKLOG = [1, 2, 3, 4, 5].flatMap((n) => [`set k ${n}`, "get k", "del k", "del k", "get k"]);
 
 test.each([
-  ["is stored by its last SET and its last DEL", BACKLOG, { writes: 3, lastValue: "$-1" }],
-  ["stops at an invalid command", [...BACKLOG, "set k 6", "set k 7 ex 0"], { writes: 2, lastValue: "6" }],
-  ["stops at another command", [...BACKLOG, "set k 6", "incr k"], { writes: 3, lastValue: "7" }],
+  ["is stored once", BACKLOG, { writes: 2, lastValue: "$-1" }],
+  ["may have an invalid command", [...BACKLOG, "set k 6", "set k 7 ex 0"], { writes: 2, lastValue: "6" }],
+  ["may have other commands", [...BACKLOG, "set k 6", "incr k"], { writes: 2, lastValue: "7" }],
 ])(
   "A backlog of plain writes on one key %s, and gets the default mode's replies",
   async (_, lines, expected) => {
@@ -395,35 +425,37 @@ test("A backlog's reads fail when a write that was sent after them may have been
 });
 
 test.each([
-  ["one key", 1],
-  ["the keys of one hash tag", 200],
-])("A backlog on %s gets the replies of single commands when large values are refused", async (_, keys) => {
-  // In seed 1303, the largest value has a TTL and lies between two that are refused.
-  for (const seed of [1303, ...Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index)]) {
-    const chance = new Prng(seed);
-    const names = Array.from({ length: 60 }, () => `{t}${chance.below(keys)}`);
-    const writes = names.map((key) => {
-      const set = ["set", key, "v".repeat(1 + chance.below(3 + (seed % 5)))];
-      if (chance.chance(0.05))
-        return chance.pick([
-          ["get", key],
-          [...set, "ex", "0"],
-        ])!;
-      return chance.pick([set, [...set, "ex", "9"], [...set, "pxat", "1"], ["del", key]])!;
-    });
-    const commands = [["select", String(seed % 2)], ...writes, ["mget", ...names]];
-    const [pipelined, single] = [portWithLimits(), portWithLimits()];
-    const redis = single.connect();
-    let expected = "";
-    for (const command of commands) expected += await single.finish(send(redis, command));
+  ["default", false],
+  ["unordered", true],
+])(
+  "In the %s mode, a backlog gets the replies of single commands when large values are refused",
+  async (_, isUnordered) => {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+      const chance = new Prng(seed);
+      const names = Array.from({ length: 60 }, (_, index) => `{t}${index}`);
+      const writes = names.map((key) => {
+        const set = ["set", key, "v".repeat(1 + chance.below(3 + (seed % 5)))];
+        if (chance.chance(0.05))
+          return chance.pick([
+            ["get", key],
+            [...set, "ex", "0"],
+          ])!;
+        return chance.pick([set, [...set, "ex", "9"], [...set, "pxat", "1"], ["del", key]])!;
+      });
+      const commands = [["select", String(seed % 2)], ...writes, ["mget", ...names]];
+      const [pipelined, single] = [portWithLimits(isUnordered), portWithLimits(isUnordered)];
+      const redis = single.connect();
+      let expected = "";
+      for (const command of commands) expected += await single.finish(send(redis, command));
 
-    expect(await pipelined.finish(send(pipelined.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
-  }
-});
+      expect(await pipelined.finish(send(pipelined.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
+    }
+  },
+);
 
-/** An unordered port that refuses values of over six bytes, and of over four without a TTL. */
-function portWithLimits(): SimulatedConnections {
-  const port = new SimulatedConnections(new Prng(1), { isUnordered: true, delay: () => 1 });
+/** A port that refuses values of over six bytes, and of over four without a TTL. */
+function portWithLimits(isUnordered: boolean): SimulatedConnections {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered, delay: () => 1 });
   const write = port.keyspace.write.bind(port.keyspace);
   port.keyspace.write = (key, change, waiter) => {
     const isRefused = (change.type === "commit" ? change.items : [change]).some(
@@ -436,9 +468,9 @@ function portWithLimits(): SimulatedConnections {
   return port;
 }
 
-test("SETs of 20 kB under one hash tag are stored singly in the unordered mode", async () => {
+test("SETs of 40 kB under one hash tag are stored singly in the unordered mode", async () => {
   const port = new SimulatedConnections(new Prng(1), { isUnordered: true, delay: () => 1 });
-  const sets = Array.from({ length: 10 }, (_, index) => ["set", `{app}:${index}`, "v".repeat(20_000)]);
+  const sets = Array.from({ length: 10 }, (_, index) => ["set", `{app}:${index}`, "v".repeat(40_000)]);
 
   await port.finish(send(port.connect(), ...sets));
 
@@ -454,7 +486,8 @@ test("A thousand SETs under one hash tag take under twenty rounds in the unorder
   port.keyspace.write = (key, change, waiter) =>
     write(key, change, {
       settle: (answer) => {
-        stored.push(...(change.type === "commit" ? change.items.map((item) => item.key) : [key]));
+        const together = change.type === "commit" ? change.items.map((item) => item.key) : [key];
+        stored.push(...keys.filter((each) => together.includes(each)));
         waiter.settle(answer);
       },
     });

@@ -17,19 +17,22 @@ const RECORDS_SHARE_MAX = 0.05;
 const RECORD_NAMES_MAX = 1_000;
 
 export interface RecordPorts {
-  readonly services: Pick<Services, "store">;
+  readonly services: Pick<Services, "store" | "keyspace">;
   readonly view: Pick<KeyView, "asRead">;
 }
 
 /** A new record's key, for a commit of one batch. `items` have their values as they will be stored. */
 export function newRecordKey(ports: RecordPorts, items: readonly TransactionItem[]): string {
-  return (shouldBeBrief(ports, items) ? briefRecordKeyOf : recordKeyOf)(randomUUID());
+  return ownRecordKey(
+    ports.services.keyspace.view,
+    shouldBeBrief(ports, items) ? briefRecordKeyOf : recordKeyOf,
+  );
 }
 
-/** Participants take the record's owner for the coordinator, and abort early if it is unreachable. */
-export function ownRecordKey({ ring, self }: ClusterView): string {
+/** The record's owner coordinates, so an own one saves a hop. Participants abort early if it is unreachable. */
+export function ownRecordKey({ ring, self }: ClusterView, keyOf = recordKeyOf): string {
   for (let count = 1; ; count++) {
-    const key = recordKeyOf(randomUUID());
+    const key = keyOf(randomUUID());
     if (ring?.ownerOf(slotOfKey(key)) === self || count === RECORD_NAMES_MAX) return key;
   }
 }

@@ -1,17 +1,17 @@
-// Reads several keys so that each transaction shows in all or in none, as MGET must. The keys are read
-// concurrently, in passes. A pass can be torn only by a transaction that commits during it, so it counts if
-// every transaction that it shows is known to have committed before it began:
+// Reads several keys so that each transaction shows in all or in none, and no write shows without those that
+// were acknowledged before it, as MGET must. The keys are read concurrently, in passes. A pass counts if every
+// write that it shows is known to have begun before it, and every transaction to have committed:
 //
-// 1. An earlier pass has shown the same version.
+// 1. This node's own copy, or an earlier pass, has shown the same version.
 // 2. Or the version is old. A transaction that is not quick to prepare waits before it commits
 //    (`core/transactions/commit-coordinator.ts`). So a short pass that overlaps the commit of an old version
 //    finds all the transaction's other keys prepared: it sees them committed, or notices that they are not.
 //
-// Keys that no transaction has just written therefore take one pass, however often they change. Reading all
-// versions twice would double the cost, and never end on a busy key. If transactions tear pass after pass, a
-// reservation holds up the next one (`read-reservations.ts`).
+// Most reads therefore take one pass, whereas reading all versions twice would double the cost. If writes tear
+// pass after pass, reservations hold up the next ones (`read-reservations.ts`).
 
 import { stampOf } from "../../core/cluster/hybrid-clock.ts";
+import type { ReadStamp } from "../../core/read/read-stamp.ts";
 import {
   COMMIT_WAIT_MS,
   PREPARE_MS_MAX,
@@ -31,6 +31,10 @@ const COMMIT_MS_MAX = 2 * PREPARE_MS_MAX;
 /** A read fails once it has made this many passes and has taken this long. */
 const PASSES_MIN = 8;
 const READ_MS_MAX = 2_000;
+/** A read reserves no more keys. If more keep changing, or after `PASSES_MIN`, only transactions tear it. */
+const BUSY_KEYS_MAX = 64;
+/** Looking at the own copies of more keys at once would stall the node. */
+const OWN_VERSIONS_MAX = 4_096;
 
 const BUSY = new ErrorReply("BUSY Transactions changed the keys during every attempt to read them: retry");
 
@@ -47,63 +51,71 @@ export function readSnapshot(call: Call, context: Parameters<KeyHandler>[1], rea
   // Only a script's thread lacks the whole context, and it has a private view.
   const { services } = context as Context;
   if (keys.length === 1 || call.keyspace.isPrivateView || services.isUnordered) {
-    forAll(call, keys, reader(call.keyspace), (answers) => replyWith(call, answers, reply));
+    forAll(call, keys, reader(call.keyspace), (answers) => {
+      call.stamp = answers[0] && stampIn(answers[0]);
+      replyWith(call, answers, reply);
+    });
     return;
   }
   const untilMs = monotonicMs() + READ_MS_MAX;
   const releases: (() => void)[] = [];
-  const pass = (count: number, earlier: readonly Answer[]): void => {
-    const [sinceMs, wallMs] = [monotonicMs(), services.wallMs()];
+  const pass = (count: number, known: readonly number[]): void => {
+    const sinceMs = monotonicMs();
+    call.hasReadAgain = count > 1;
     // Lookups can be shared only while the call starts, and the first pass has tracked the keys.
     forAll(call, keys, reader(count === 1 ? call.keyspace : services.keyspace), (answers) => {
       const nowMs = monotonicMs();
-      const isShort = nowMs - sinceMs < COMMIT_WAIT_MS;
-      call.hasReadAgain ||=
-        count > 1 && answers.some((answer, at) => heldVersionOf(answer) !== heldVersionOf(earlier[at]));
-      const torn = tornAt(answers, { earlier, isShort, wallMs });
-      if (torn !== undefined && (count < PASSES_MIN || nowMs < untilMs)) {
-        if (count > 1) releases.push(services.reservations.add([keys[torn]!]));
-        pass(count + 1, answers);
+      const stamps = failureOf(answers) === undefined ? answers.map(stampIn) : [];
+      const all = tornAt(stamps, known, { tookMs: nowMs - sinceMs, wallMs: services.wallMs() });
+      const isTooBusy = count >= PASSES_MIN || (count > 1 && releases.length + all.length > BUSY_KEYS_MAX);
+      const torn = isTooBusy ? all.filter((index) => isByTransaction(stamps[index]!)).slice(0, 1) : all;
+      if (torn.length > 0 && (count < PASSES_MIN || nowMs < untilMs)) {
+        if (count > 1) releases.push(...torn.map((index) => services.reservations.add([keys[index]!])));
+        pass(
+          count + 1,
+          stamps.map(({ heldVersion = 0 }) => heldVersion),
+        );
         return;
       }
       for (const release of releases) release();
-      if (torn === undefined) replyWith(call, answers, reply);
+      if (torn.length === 0) replyWith(call, answers, reply);
       else call.done(BUSY);
     });
   };
-  pass(1, []);
+  pass(
+    1,
+    keys.slice(0, OWN_VERSIONS_MAX).map((key) => services.keyspace.ownVersion(key)),
+  );
 }
+
+type Stamp = Partial<ReadStamp>;
 
 interface Pass {
-  /** The answers of the pass before, in the same order. */
-  readonly earlier: readonly Answer[];
-  readonly isShort: boolean;
-  /** When the pass began, on the clock of versions. */
+  readonly tookMs: number;
+  /** When the pass ended, on the clock of versions. */
   readonly wallMs: number;
+  /** Whether it has found a key whose transaction is undecided. @default false */
+  readonly isUndecided?: boolean;
 }
 
-/**
- * The index of the first answer that may show a transaction which committed during the pass; `undefined` if
- * there is none, or a read has failed.
- */
-export function tornAt(answers: readonly Answer[], { earlier, isShort, wallMs }: Pass): number | undefined {
-  if (failureOf(answers) !== undefined) return undefined;
-  const mayTrustAge =
-    isShort && !answers.some((answer) => answer.kind === "got" && answer.heldBy === "undecided");
-  const oldVersion = stampOf(wallMs - (mayTrustAge ? RECENT_MS : COMMIT_MS_MAX));
-  const torn = answers.findIndex((answer, index) => {
-    const version = committedVersionOf(answer);
-    return version > oldVersion && version !== committedVersionOf(earlier[index]);
-  });
-  return torn === -1 ? undefined : torn;
+/** The indexes of the reads that show a new write. `known` has the version of rule 1 for each. */
+export function tornAt(stamps: readonly Stamp[], known: readonly number[], pass: Pass): readonly number[] {
+  const whole = { ...pass, isUndecided: stamps.some(({ heldBy }) => heldBy === "undecided") };
+  return stamps.flatMap((stamp, index) => (isNewWrite(stamp, known[index] ?? 0, whole) ? [index] : []));
 }
 
-function heldVersionOf(answer: Answer | undefined): number | undefined {
-  return answer?.kind === "got" ? answer.heldVersion : undefined;
+/** Whether the read may show a write that began, or a transaction that committed, during the pass. */
+export function isNewWrite(stamp: Stamp, known: number, { tookMs, wallMs, isUndecided }: Pass): boolean {
+  const { heldVersion = 0 } = stamp;
+  const mayTrustAge = !isByTransaction(stamp) || (tookMs < COMMIT_WAIT_MS && !isUndecided);
+  const oldMs = wallMs - tookMs - (mayTrustAge ? RECENT_MS : COMMIT_MS_MAX);
+  return heldVersion !== known && heldVersion > stampOf(Math.max(0, oldMs));
 }
 
-/** The version that the read found, if a transaction may have written it; otherwise 0. */
-function committedVersionOf(answer: Answer | undefined): number {
-  if (answer?.kind !== "got") return 0;
-  return answer.heldBy === "transaction" || answer.heldBy === "undecided" ? (answer.heldVersion ?? 0) : 0;
+function isByTransaction({ heldBy }: Stamp): boolean {
+  return heldBy === "transaction" || heldBy === "undecided";
+}
+
+function stampIn(answer: Answer): Stamp {
+  return answer.kind === "got" ? answer : {};
 }

@@ -3,6 +3,7 @@
 
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change } from "../../core/messages/values.ts";
+import type { ReadStamp } from "../../core/read/read-stamp.ts";
 import { FanOut, failureOf } from "../keyspace/fan-out.ts";
 import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace/keyspace.ts";
 import type { Ticket } from "../order/command-order.ts";
@@ -38,8 +39,9 @@ export class Call implements Waiter {
   valueBytes = 0;
   /** What the call counts in its connection's `ReplyBudget`. */
   heldBytes = 0;
-  /** Whether the reply has newer values than the call's first reads (`pipelining/lookup-sequence.ts`). */
+  /** For `pipelining/lookup-sequence.ts`: whether several keys took a second pass, and what one key held. */
   hasReadAgain = false;
+  stamp: Partial<ReadStamp> | undefined;
   readonly #listener: CallListener;
   #reply: Reply | undefined;
   #convert: Convert | undefined;
@@ -156,7 +158,10 @@ export class Call implements Waiter {
       this.done(errorOf(answer, isWrite(this.spec)));
       return;
     }
-    if (answer.kind === "got") this.valueBytes = answer.value.length;
+    if (answer.kind === "got") {
+      this.valueBytes = answer.value.length;
+      this.stamp = answer;
+    }
     try {
       if (this.#outcome === undefined) this.done(this.#convert!(answer));
       else this.done(this.#outcome(answer.kind === "written" ? answer.outcome : false));

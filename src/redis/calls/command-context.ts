@@ -10,6 +10,7 @@ import type { EditQueue } from "../keyspace/edit-queue.ts";
 import type { KeyScan } from "../keyspace/key-scan.ts";
 import type { CoreKeyspace } from "../keyspace/keyspace.ts";
 import type { ReadReservations } from "../keyspace/read-reservations.ts";
+import type { ScriptSeries } from "../pipelining/script-series.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { KeyspaceNotifications } from "../pub-sub/keyspace-notifications.ts";
 import type { PubSub } from "../pub-sub/pub-sub.ts";
@@ -90,6 +91,8 @@ export type KeyHandler = (call: Call, context: { readonly services: KeyServices 
 export interface Context {
   readonly session: Session;
   readonly services: Services;
+  /** For a script that runs in a batch. */
+  readonly series?: ScriptSeries | undefined;
 }
 
 /**

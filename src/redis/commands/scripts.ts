@@ -23,7 +23,10 @@ function evaluate(findScript: (call: Call, context: Context) => Script, isReadOn
     const evaluation = new ScriptEvaluation(call, context, options);
     if (context.services.isCluster && new Set(names.map(slotOfKey)).size > 1)
       throw new CommandError("CROSSSLOT Keys in request don't hash to the same slot");
-    if (call.keyspace instanceof KeyView) return evaluation.run(call.keyspace, context);
+    if (call.keyspace instanceof KeyView)
+      return (
+        context.series?.run(evaluation, call.keyspace, context) ?? evaluation.run(call.keyspace, context)
+      );
     const outcome = await runAtomically(evaluation);
     if (outcome.kind === "done") return outcome.result;
     if (outcome.kind === "failed") return errorOf(outcome.failure, true);

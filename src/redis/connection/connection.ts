@@ -3,7 +3,7 @@
 // Invariants:
 // 1. Replies are sent in request order.
 // 2. Requests take effect in the order that the mode promises (`order/command-claims.ts`). Nothing is parsed
-//    while a request runs alone, because it may change how the next one is understood.
+//    behind a request that runs alone, because it may change how the next one is understood.
 // 3. Backpressure on input: at most `RUNNING_MAX` requests run, fewer if replies are large. The next request
 //    is parsed only when there is room, and the socket is paused while too much input waits
 //    (`input-budget.ts`). A connection's memory is therefore bounded, whatever the client sends.
@@ -34,14 +34,12 @@ import { ReadWindow } from "../keyspace/concurrency-window.ts";
 import { ALONE } from "../order/command-claims.ts";
 import { CommandOrder } from "../order/command-order.ts";
 import { HoldUpMeter } from "../order/hold-up-meter.ts";
+import { BATCH_BYTES_MAX, commandsOf, type Step } from "../pipelining/backlog.ts";
+import type { BacklogCommits } from "../pipelining/backlog-commits.ts";
 import { LookupSequence } from "../pipelining/lookup-sequence.ts";
-import { type BatchPolicy, OrderedWrites } from "../pipelining/ordered-writes.ts";
 import { ReplyBudget } from "../pipelining/reply-budget.ts";
-import { findSeries, noteEnd } from "../pipelining/script-series.ts";
 import { type LookupPorts, SharedLookups } from "../pipelining/shared-lookups.ts";
-import { findBatch, startBatch } from "../pipelining/write-batching.ts";
-import { maybeCoalesce } from "../pipelining/write-coalescing.ts";
-import { isWrite } from "../protocol/command-table.ts";
+import { type CommandSpec, isOnData, isWrite } from "../protocol/command-table.ts";
 import { errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, PushReply, type Reply, ReplyWriter } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
@@ -50,7 +48,7 @@ import { newSession, type Queued, type Session, type SessionOutput } from "../se
 import { endSocket } from "./graceful-close.ts";
 import { INPUT_BYTES_HIGH, type InputBudget } from "./input-budget.ts";
 import type { PushBacklog } from "./push-backlog.ts";
-import { type IntakePorts, RequestIntake, type Step } from "./request-intake.ts";
+import { type IntakePorts, RequestIntake } from "./request-intake.ts";
 import { writeParts } from "./write-parts.ts";
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */
@@ -82,7 +80,7 @@ export interface ConnectionPorts extends IntakePorts, LookupPorts {
   onRead(count: number, waitedMs: number): void;
   readonly stalls: StallCheck;
   readonly reconnects: ReconnectPolicy;
-  readonly batches: BatchPolicy;
+  readonly batches: BacklogCommits;
   nowMs(): number;
   /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
@@ -123,8 +121,10 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #outageReply: unknown;
   /** Whether `#writer` holds a push message. */
   #hasPush = false;
-  /** The next parsed request, until the order admits it. */
-  #next: Step | undefined;
+  /** The parsed requests that the order has not admitted yet. Only a write has others behind it at first. */
+  readonly #waiting: Step[] = [];
+  /** Whether the running batch has taken all the writes that had arrived. */
+  #hasCaughtUp = false;
   /** A request that waits for the node's start. Nothing is parsed after it. */
   #early: Request | undefined;
   #isAwake = false;
@@ -158,12 +158,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     });
     this.#budget = this.#newBudget();
     this.#lookups = new SharedLookups(ports.services.keyspace, this.#budget, ports);
-    const parts = {
-      keyspace: this.#keyspace,
-      lookups: this.#lookups,
-      writes: this.#newOrderedWrites(),
-      listener: this,
-    };
+    const parts = { keyspace: this.#keyspace, lookups: this.#lookups, listener: this };
     this.#intake = new RequestIntake(this.session, parts, ports);
     this.#holdUps = new HoldUpMeter(ports.nowMs, (ms) => ports.onHeldUp(this, ms));
     this.#share = new TimeShare(ports.turns, { serve: (isTurn) => this.#serve(isTurn) });
@@ -229,7 +224,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
 
   /** Number of requests accepted and not yet answered. */
   get pending(): number {
-    return this.#running.length + (this.#next === undefined ? 0 : 1);
+    return this.#running.length + this.#waiting.length;
   }
 
   push(reply: Reply): void {
@@ -283,8 +278,6 @@ export class Connection implements SessionOutput, CallListener, Checked {
     }
     // Without a ticket, the call has ended within `#admit`, which takes care of the reply.
     if (call.ticket === undefined) return;
-    const step = call.ticket.command as Step;
-    if (step.claim.series !== undefined) noteEnd(step, this.#order.followersOf(call.ticket));
     this.#order.leave(call.ticket);
     // A lookup has been charged for its values already.
     if (call.heldBytes === 0) this.#budget.charge(call, bytesOf(call.reply!));
@@ -373,47 +366,57 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #maybeStartReady(): boolean {
     const ready = this.#order.takeReady(({ call }) => this.#budget.allows(call));
     if (ready === undefined) return false;
-    // Client-side caching must record each read and write.
-    if (this.session.tracking === undefined && !this.#isDismissed) this.#groupWrites(ready);
+    if (this.#mayLeadBatch(ready))
+      this.#ports.batches.maybeBatch(ready, this.#order.followersOf(ready.call.ticket!), this.#context);
     this.#start(ready);
     return true;
   }
 
-  /** Lets the plain writes or the scripts that wait in one lane share their rounds. */
-  #groupWrites(first: Step): void {
-    const ticket = first.call.ticket!; // it has entered
-    maybeCoalesce(first, this.#order.followersOf(ticket), this.#context);
-    const batch = findBatch(first, this.#order.followersOf(ticket));
-    if (batch !== undefined) startBatch(batch, this.#newOrderedWrites(), this.#context);
-    const series = findSeries(first, this.#order.followersOf(ticket));
-    if (series !== undefined) startBatch(series, this.#keyspace, this.#context);
-  }
-
-  #newOrderedWrites(): OrderedWrites {
-    return new OrderedWrites(this.#keyspace, this.#ports.batches, this.#ports.services.localSize);
+  /** Client-side caching must record each read and write. */
+  #mayLeadBatch({ call, claim, isBatched, runsAlone }: Step): boolean {
+    if (claim === ALONE || isBatched || runsAlone || call.inputEnd <= this.#outageBytes) return false;
+    return this.session.tracking === undefined && !this.#isDismissed && commandsOf(call).some(mayWrite);
   }
 
   #maybeAdmitNext(): boolean {
-    if (this.#isEnding || (this.#next === undefined && !this.#parseNext())) return false;
-    const next = this.#next!; // parsed above or before
-    // A request such as HELLO changes how replies are written, so the earlier ones must be written first.
-    if (next.claim === ALONE ? this.#running.length > 0 : !this.#order.admits(next.claim)) return false;
-    this.#next = undefined;
+    const waiting = this.#waiting;
+    // The replies of a batch are in memory already, and its client must learn what it has written.
+    if (!waiting[0]?.isBatched) {
+      if (this.#isEnding || this.#order.isExclusive) return false;
+      if (waiting.length === 0 ? !this.#parseNext() : !this.#budget.allows()) return false;
+    }
+    const next = waiting[0]!; // parsed above or before
+    if (!this.#order.admits(next.claim)) return false;
+    if (this.#running.length > 0 && next.claim === ALONE && mayChangeReplies(next.call.spec)) return false;
+    this.#hasCaughtUp = next.claim.kind === "exclusive" && this.#maybeBatch(next);
+    waiting.shift();
     this.#admit(next);
     return true;
   }
 
+  /** Lets the next write take its backlog along. Returns whether that leaves none. */
+  #maybeBatch(first: Step): boolean {
+    const waiting = this.#waiting;
+    const isLone = waiting.length === 1 && this.#parser.pendingBytes === 0;
+    if ((isLone && this.#ports.batches.isIdle) || !this.#mayLeadBatch(first)) return false;
+    const mayParse = ({ claim, call }: Step): boolean =>
+      claim !== ALONE && call.inputEnd - first.call.inputEnd < BATCH_BYTES_MAX;
+    while (mayParse(waiting.at(-1)!) && this.#parseNext());
+    const batch = this.#ports.batches.maybeBatch(first, waiting.slice(1), this.#context);
+    return batch !== undefined && this.#parser.pendingBytes === 0 && 2 * batch.steps.length >= waiting.length;
+  }
+
   #isWaitingForOrder(): boolean {
-    if (this.#order.isExclusive) return this.#parser.pendingBytes > 0;
+    if (this.#hasCaughtUp) return false;
+    if (this.#order.isExclusive && this.#parser.pendingBytes > 0) return true;
     return (
-      this.#next !== undefined || this.#order.waitingCount >= Math.min(WAITING_HIGH, this.#window.count / 2)
+      this.#waiting.length > 0 || this.#order.waitingCount >= Math.min(WAITING_HIGH, this.#window.count / 2)
     );
   }
 
-  /** Parses one more request into `#next`, and returns whether there was one. */
+  /** Parses one more request into `#waiting`, and returns whether there was one. */
   #parseNext(): boolean {
-    if (this.#order.isExclusive || this.#running.length >= this.#window.count) return false;
-    if (!this.#ports.input.mayParse(this.#running.length)) return false;
+    if (this.pending >= this.#window.count || !this.#ports.input.mayParse(this.pending)) return false;
     if (this.#ports.services.keyspace.isFull) {
       this.#isHeld = true;
       this.#ports.hold(this);
@@ -423,12 +426,12 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#parser.limits = this.session.access === undefined ? UNAUTHENTICATED_LIMITS : this.#ports.limits;
     const request = this.#early ?? this.#parser.next();
     if (request === undefined) {
-      this.#isEnding = this.#isInputOver;
+      this.#isEnding = this.#isInputOver && this.#waiting.length === 0;
       return false;
     }
     if (request instanceof RequestError) {
       // Report the protocol error only after the replies to all earlier requests.
-      if (this.#running.length > 0) return false;
+      if (this.pending > 0) return false;
       this.#writer.write(new ErrorReply(`ERR Protocol error: ${request.message}`), this.session.protocol);
       this.#isEnding = true;
       return false;
@@ -437,20 +440,25 @@ export class Connection implements SessionOutput, CallListener, Checked {
     this.#early = isEarly ? request : undefined;
     if (isEarly) return false;
     this.#ports.services.counters.commandsTotal++;
-    this.#next = request === OVERSIZED ? this.#intake.refuseOversized() : this.#intake.take(request);
-    this.#next.call.inputEnd = this.#receivedBytes - this.#parser.pendingBytes;
+    const step = request === OVERSIZED ? this.#intake.refuseOversized() : this.#intake.take(request);
+    step.call.inputEnd = this.#receivedBytes - this.#parser.pendingBytes;
+    this.#waiting.push(step);
+    // MULTI only changes how the next requests are parsed.
+    if (step.call.spec.name === "multi") this.#start(step);
     return true;
   }
 
   #admit(step: Step): void {
     const { call, claim } = step;
-    const isBehindOutage = call.inputEnd <= this.#outageBytes;
+    const isBehindOutage = !step.isBatched && call.inputEnd <= this.#outageBytes;
     if (isBehindOutage && isWrite(call.spec)) call.done(errorOf(notRunAfter(this.#outageReply), true));
+    if (call.keyspace === this.#lookups && !step.isBatched) this.#sequence.add(call);
     // Fast path: a lone request that ends at once, such as a local read, never enters the order.
     const isLone = this.#running.length === 0;
     if (isLone && !call.isDone) this.#start(step);
     if (isLone && call.isDone) {
       this.#writeReply(call);
+      if (this.#parsedCount > 0) this.#countParsed();
       return;
     }
     this.#running.push(call);
@@ -460,27 +468,24 @@ export class Connection implements SessionOutput, CallListener, Checked {
     if (!isLone && call.ticket.blockers === 0) this.#start(step);
   }
 
-  #start({ call, handler, isGrouped }: Step): void {
-    // The write of a grouped command may be stored already.
-    if (!isGrouped && this.#isRefused(call)) {
+  #start({ call, handler, isBatched }: Step): void {
+    // The write of a batched command may be stored already.
+    if (!isBatched && this.#isRefused(call)) {
       call.done(errorOf(this.#isDismissed ? notRunAfter(this.#outageReply) : ABANDONED, true));
       return;
     }
     // Nobody would get the value, and reading it would take the room of other clients.
-    if (this.#isReset && call.spec.isReadOnly) {
-      call.done(null);
-      return;
-    }
+    const run = this.#isReset && call.spec.isReadOnly ? () => null : handler;
     call.startMs = fastMonotonicMs();
     call.request.database = this.session.database;
-    if (call.keyspace === this.#lookups) this.#sequence.start(call, handler);
-    else runHandler(handler, call, this.#context);
+    if (call.keyspace === this.#lookups && !isBatched) this.#sequence.start(call, run);
+    else runHandler(run, call, this.#context);
   }
 
   #isRefused(call: Call): boolean {
-    if (this.#presence.isAbandoned) return hasCommand(call, hasEffects);
+    if (this.#presence.isAbandoned) return commandsOf(call).some(hasEffects);
     // Publishing needs no quorum, and all subscribers may be on this node.
-    return this.#isDismissed && hasCommand(call, mayWrite);
+    return this.#isDismissed && commandsOf(call).some(mayWrite);
   }
 
   #writeEnded(): void {
@@ -496,7 +501,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 
   #countParsed(): void {
-    const count = this.#isClosed ? 0 : this.#running.length;
+    const count = this.#isClosed ? 0 : this.pending;
     this.#ports.input.parsedCount += count - this.#parsedCount;
     this.#parsedCount = count;
   }
@@ -541,7 +546,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
     else if (this.#writer.length > 0) writeParts(this.#socket, this.#writer.takeParts());
     this.#hasPush = false;
     this.#budget.noteSocket({ addedBytes, bufferedBytes: this.#isReset ? 0 : this.#socket.writableLength });
-    if (!this.#isEnding || this.#running.length > 0) return;
+    if (!this.#isEnding || this.#running.length > 0 || this.#waiting[0]?.isBatched) return;
     if (!this.#isReset) {
       endSocket(this.#socket, ENDING_MS_MAX);
       this.#socket.unref();
@@ -570,10 +575,9 @@ export class Connection implements SessionOutput, CallListener, Checked {
   }
 }
 
-/** Whether the command, or one of its transaction, matches. */
-function hasCommand(call: Call, isMatch: (command: Queued) => boolean): boolean {
-  const commands: readonly Queued[] = call.transaction?.queue ?? [call];
-  return commands.some(isMatch);
+/** A request such as HELLO changes how replies are written, so the earlier ones must be written first. */
+function mayChangeReplies(spec: CommandSpec): boolean {
+  return !isOnData(spec) && spec.name !== "ping" && spec.name !== "echo";
 }
 
 function hasEffects(command: Queued): boolean {

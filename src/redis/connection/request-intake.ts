@@ -8,17 +8,10 @@ import type { GuardedKeyspace } from "../failover/guarded-keyspace.ts";
 import type { Redirects } from "../failover/redirects.ts";
 import { STARTED_AT_ONCE } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import {
-  type ClaimRules,
-  commandClaim,
-  NO_KEYS,
-  PLAIN_WRITE,
-  transactionClaim,
-} from "../order/command-claims.ts";
+import { type ClaimRules, commandClaim, NO_KEYS, transactionClaim } from "../order/command-claims.ts";
 import type { Claim } from "../order/command-order.ts";
-import { isPlainWrite } from "../pipelining/ordered-writes.ts";
+import type { Step } from "../pipelining/backlog.ts";
 import { ReadAllowance, type ReadAllowancePorts } from "../pipelining/read-allowance.ts";
-import type { SeriesStep } from "../pipelining/script-series.ts";
 import { type CommandSpec, fitsArity, isOnData } from "../protocol/command-table.ts";
 import { inNoDatabase, NOT_AN_INTEGER, selectError, unknownCommand, wrongArity } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
@@ -34,9 +27,6 @@ const QUEUE_BYTES_MAX = 32 * 1024 * 1024;
 const NO_AUTH = new ErrorReply("NOAUTH Authentication required.");
 const LOADING = new ErrorReply("LOADING Ringhold is joining its cluster");
 
-/** A parsed request. Its call has already ended if the request was refused or only queued. */
-export type Step = SeriesStep;
-
 export interface IntakePorts extends ReadAllowancePorts {
   readonly services: Services;
   readonly limits: RequestLimits;
@@ -51,7 +41,6 @@ export interface IntakePorts extends ReadAllowancePorts {
 export interface IntakeParts {
   readonly keyspace: GuardedKeyspace;
   readonly lookups: Keyspace;
-  readonly writes: Keyspace;
   readonly listener: CallListener;
 }
 
@@ -96,9 +85,11 @@ export class RequestIntake {
     if (this.#session.queue !== undefined && !OUTSIDE_QUEUE.has(spec.name))
       return this.#answered(this.#enqueue(spec, request));
     const transaction = spec.name === "exec" ? takeTransaction(this.#session) : undefined;
+    const isShared = command.isLookup && (spec.hasOneKey || request.length - 1 <= STARTED_AT_ONCE);
     const keyspace =
-      (tracked === undefined ? this.#sharedKeyspace(command, request) : undefined) ??
-      this.#parts.keyspace.forCommand(new ReadAllowance(this.#ports, transaction?.queue), tracked);
+      isShared && tracked === undefined
+        ? this.#parts.lookups
+        : this.#parts.keyspace.forCommand(new ReadAllowance(this.#ports, transaction?.queue), tracked);
     const call = new Call(spec, request, keyspace, this.#parts.listener);
     call.transaction = transaction;
     return { call, handler: command.handler, claim: this.#claimOf(call) };
@@ -110,12 +101,6 @@ export class RequestIntake {
     const call = new Call(NO_SPEC, NO_REQUEST, this.#ports.services.keyspace, NO_LISTENER);
     call.done(reply);
     return { call, handler: NO_HANDLER, claim: NO_KEYS };
-  }
-
-  /** The keyspace in which the command shares work with others of its connection, if there is one. */
-  #sharedKeyspace({ spec, isLookup }: Command, request: Request): Keyspace | undefined {
-    if (isLookup && (spec.hasOneKey || request.length - 1 <= STARTED_AT_ONCE)) return this.#parts.lookups;
-    return !this.#ports.isUnordered && isPlainWrite(spec, request) ? this.#parts.writes : undefined;
   }
 
   /** The keyspace of a connection with client-side caching; `undefined` for any other. */
@@ -133,7 +118,6 @@ export class RequestIntake {
   }
 
   #claimOf(call: Call): Claim {
-    if (call.keyspace === this.#parts.writes) return PLAIN_WRITE;
     if (call.transaction !== undefined) return transactionClaim(call.transaction, this.#rules);
     return commandClaim(call, call.keyspace === this.#parts.lookups, this.#rules);
   }

@@ -3,22 +3,21 @@
 //   command                                  default mode               unordered mode
 //   lookup, such as GET                      shares its keys' lanes     shares its hash tags' lanes
 //   other read of keys                       holds its keys' lanes      holds its hash tags' lanes
-//   write of keys                            alone, or a plain write    holds its hash tags' lanes
-//   script that names all its keys           alone, or in a series      holds its hash tags' lanes
-//   EXEC that names all its keys             alone                      holds its hash tags' lanes
-//   PUBLISH                                  overlaps with PUBLISH      overlaps with PUBLISH
+//   write of keys                            exclusive                  holds its hash tags' lanes
+//   script that names all its keys           exclusive                  holds its hash tags' lanes
+//   EXEC that names all its keys             exclusive                  holds its hash tags' lanes
+//   PUBLISH                                  waits for all before it    waits for all before it
 //   anything else, such as PING or WATCH     alone                      alone
 //
 // A key without a hash tag is its own tag. Lanes ignore databases, because MOVE and COPY cross them.
 
 import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
 import type { Script, ScriptCache } from "../scripts/script-cache.ts";
-import { isQueuedByKeys } from "../scripts/script-scope.ts";
 import type { Queued, QueuedTransaction } from "../session/session.ts";
 import type { Claim } from "./command-order.ts";
 
 export const ALONE: Claim = { kind: "alone" };
-export const PLAIN_WRITE: Claim = { kind: "plainWrite" };
+const EXCLUSIVE: Claim = { kind: "exclusive" };
 const MESSAGE: Claim = { kind: "message" };
 /** For MULTI, and for a request that is refused or only queued. */
 export const NO_KEYS: Claim = { kind: "lanes", names: [], isShared: false };
@@ -38,30 +37,19 @@ export function commandClaim(command: Queued, isLookup: boolean, rules: ClaimRul
   const { spec } = command;
   if (spec.name === "multi") return NO_KEYS;
   if (spec.name === "publish" || spec.name === "spublish") return MESSAGE;
-  if (isScript(spec)) return scriptClaim(command, rules);
-  if (!rules.isUnordered && !spec.isReadOnly) return ALONE;
-  return claimOfKeys(keysOf(command, rules), isLookup, rules);
-}
-
-function scriptClaim(command: Queued, rules: ClaimRules): Claim {
-  const script = scriptOf(command, rules);
-  const keys = keysOf(command, rules, script);
-  if (script === undefined || keys.length === 0) return ALONE;
-  const series = isQueuedByKeys(command.spec, script, keys.length) ? JSON.stringify(keys) : undefined;
-  if (!rules.isUnordered)
-    return series === undefined ? ALONE : { kind: "orderedScript", names: [series], isShared: false, series };
-  const claim = claimOfKeys(keys, false, rules);
-  // In a second lane, another command could lie between two scripts.
-  return series === undefined || new Set(keys.map(hashTagOf)).size > 1 ? claim : { ...claim, series };
+  if (rules.isUnordered || (spec.isReadOnly && !isScript(spec)))
+    return claimOfKeys(keysOf(command, rules), isLookup, rules);
+  return spec.hasOneKey || keysOf(command, rules).length > 0 ? EXCLUSIVE : ALONE;
 }
 
 export function transactionClaim(
   { queue, bytes, watched, isBroken }: QueuedTransaction,
   rules: ClaimRules,
 ): Claim {
-  if (!rules.isUnordered || isBroken || watched.size > 0 || bytes > TRANSACTION_BYTES_MAX) return ALONE;
+  if (isBroken || watched.size > 0 || bytes > TRANSACTION_BYTES_MAX) return ALONE;
   const keys = queue.map((command) => keysOf(command, rules));
-  return keys.some(({ length }) => length === 0) ? ALONE : claimOfKeys(keys.flat(), false, rules);
+  if (keys.some(({ length }) => length === 0)) return ALONE;
+  return rules.isUnordered ? claimOfKeys(keys.flat(), false, rules) : EXCLUSIVE;
 }
 
 function claimOfKeys(keys: readonly string[], isShared: boolean, { isUnordered }: ClaimRules): Claim {
@@ -71,9 +59,10 @@ function claimOfKeys(keys: readonly string[], isShared: boolean, { isUnordered }
 }
 
 /** All keys that the command can touch, as Latin-1 text. Empty if they are unknown or too many. */
-function keysOf(command: Queued, rules: ClaimRules, script = scriptOf(command, rules)): readonly string[] {
+function keysOf(command: Queued, rules: ClaimRules): readonly string[] {
   const { spec, request } = command;
   if (spec.hasOneKey) return [request.firstKeyText];
+  const script = scriptOf(command, rules);
   const indexes = spec.name === "watch" ? [] : keyIndexes(spec, request);
   if (indexes.length === 0 || indexes.length > CLAIMED_KEYS_MAX) return [];
   if (isScript(spec) && (script === undefined || !rules.scripts.isConfined(script))) return [];

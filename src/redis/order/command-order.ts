@@ -5,32 +5,28 @@
 // order sent, so no two commands can wait for each other.
 //
 // Invariants:
-// 1. A command that runs `alone` overlaps with no other. Plain writes overlap only with plain writes,
-//    messages with messages, and an ordered script with those of its series.
+// 1. A command that runs `alone` or is `exclusive` overlaps with no other. A message starts once all earlier
+//    commands have ended, and delays no later one.
 // 2. Two commands with a common lane overlap only if both share it, and no other command lies between them.
 // 3. Commands that share a lane start in the order sent, which `pipelining/shared-lookups.ts` keeps.
 // 4. A command that waits for a lane does not delay commands in other lanes.
 
 import { assert } from "../../base/assert.ts";
 
-export type Claim = {
-  /** For a script that may start with earlier ones (`pipelining/script-series.ts`): their common keys. */
-  readonly series?: string;
-} & (
+export type Claim =
+  /** The command may touch any key, or change the session. */
   | { readonly kind: "alone" }
-  /** The command queues in `pipelining/ordered-writes.ts`, which keeps the order. */
-  | { readonly kind: "plainWrite" }
+  /** The command touches only the keys that it names. */
+  | { readonly kind: "exclusive" }
   /** The command sends a message as it starts, and then only waits for the number of receivers. */
   | { readonly kind: "message" }
-  /** The command holds the lane of its series. */
-  | { readonly kind: "orderedScript"; readonly names: readonly [string]; readonly isShared: false }
   /** `names` has no repeats. */
-  | { readonly kind: "lanes"; readonly names: readonly string[]; readonly isShared: boolean }
-);
+  | { readonly kind: "lanes"; readonly names: readonly string[]; readonly isShared: boolean };
 
 /** A command's place in the order, from {@link CommandOrder.enter} until {@link CommandOrder.leave}. */
 export interface Ticket<Command> {
   readonly command: Command;
+  readonly claim: Claim;
   readonly groups: Group<Command>[];
   /** The number of lanes that the command still waits for. */
   blockers: number;
@@ -58,30 +54,29 @@ export class CommandOrder<Command> {
   #count = 0;
   #blocked = 0;
 
-  /** Whether the current command runs alone. */
+  /** Whether the current command overlaps with no other. */
   get isExclusive(): boolean {
-    return this.#kind === "alone";
+    return this.#kind === "alone" || this.#kind === "exclusive";
   }
 
   /** How many commands have entered and wait for earlier ones. */
   get waitingCount(): number {
-    return this.#kind === "plainWrite" ? this.#count - 1 : this.#blocked;
+    return this.#blocked;
   }
 
   /** Whether a command may enter now (invariant 1). If not, no later command may enter before it. */
   admits(claim: Claim): boolean {
-    if (this.#kind === undefined) return true;
-    if (claim.kind !== this.#kind || claim.kind === "alone") return false;
-    return claim.kind !== "orderedScript" || this.#lanes.has(claim.names[0]);
+    return this.#kind === undefined || (this.#kind === "lanes" && claim.kind === "lanes");
   }
 
   /** Adds a command. It may start at once if it has no `blockers`, and else when `takeReady` returns it. */
   enter(command: Command, claim: Claim): Ticket<Command> {
     assert(this.admits(claim), "a command enters only when it is admitted");
+    const ticket: Ticket<Command> = { command, claim, groups: [], blockers: 0 };
+    if (claim.kind === "message") return ticket;
     this.#kind = claim.kind;
     this.#count++;
-    const ticket: Ticket<Command> = { command, groups: [], blockers: 0 };
-    if (claim.kind !== "lanes" && claim.kind !== "orderedScript") return ticket;
+    if (claim.kind !== "lanes") return ticket;
     for (const name of claim.names) {
       const group = this.#groupFor(name, claim.isShared);
       group.count++;
@@ -98,8 +93,8 @@ export class CommandOrder<Command> {
   }
 
   /** Removes a command that has ended. */
-  leave({ groups }: Ticket<unknown>): void {
-    if (--this.#count === 0) this.#kind = undefined;
+  leave({ claim, groups }: Ticket<unknown>): void {
+    if (claim.kind !== "message" && --this.#count === 0) this.#kind = undefined;
     for (const group of groups) {
       if (--group.count > 0) continue;
       if (group.next === undefined) this.#lanes.delete(group.name);
@@ -118,10 +113,14 @@ export class CommandOrder<Command> {
     return index === -1 ? undefined : this.#ready.splice(index, 1)[0];
   }
 
-  /** Yields the commands that wait behind this one in its first lane, in the order sent. */
+  /** Yields the commands that wait behind this one in its lane, as long as that is their only one. */
   *followersOf({ groups }: Ticket<unknown>): Generator<Command> {
-    for (let group = groups[0]?.next; group !== undefined; group = group.next)
-      for (const { command } of group.waiting ?? []) yield command as Command;
+    for (let group = groups.length === 1 ? groups[0]!.next : undefined; group; group = group.next) {
+      for (const ticket of group.waiting ?? []) {
+        if (ticket.groups.length > 1) return;
+        yield ticket.command as Command;
+      }
+    }
   }
 
   #groupFor(name: string, isShared: boolean): Group<Command> {

@@ -1,49 +1,90 @@
-// Keeps a connection from seeing a key go back in time behind an MGET that has read again
-// (`atomic/snapshot-read.ts`). The lookups behind it have run meanwhile, and may hold older values.
+// Keeps the order of a connection's lookups, although they run concurrently. A client that reads a flag and
+// then its value must not get a value from before the flag was set.
 //
-// So from a lookup of several keys on, each runs as a trial. A trial's reply counts once all before it have
-// counted. If one of those has newer values than at its start, the later trials run again. Making them wait
-// instead would cost a round trip for each MGET of a popular key.
+// Each lookup runs as a trial, whose reply counts once all before it have counted. If one of those shows a
+// write that may have begun after its start (`atomic/snapshot-read.ts`), the later trials run again. Making
+// them wait instead would cost a round trip for each read.
 
+import { monotonicMs } from "../../io/time/clock.ts";
+import { isNewWrite } from "../atomic/snapshot-read.ts";
 import { Call } from "../calls/command-call.ts";
 import type { Context, Handler } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
 import type { SharedLookups } from "./shared-lookups.ts";
 
+/** The trials that start again at once. Each reply allows one more, so a busy key wastes few reads. */
+const RESTARTED_MAX = 128;
+
 interface Lookup {
   readonly call: Call;
-  readonly handler: Handler;
+  /** `undefined` while the call waits for its lane. */
+  handler: Handler | undefined;
   trial: Call | undefined;
+  /** A version of its key that was written before the trial began; `undefined` if the trial ended at once. */
+  known: number | undefined;
+  sinceMs: number;
 }
 
-/** The lookups of one connection that run as trials, in the order sent. Its running requests bound them. */
+/** The lookups of one connection, in the order sent. Its running requests bound them. */
 export class LookupSequence {
   readonly #lookups: SharedLookups;
   readonly #context: Context;
   readonly #queue: Lookup[] = [];
-  #isEnding = false;
+  /** How many lookups at the front have a valid trial, and how many may. */
+  #started = 0;
+  #startedMax = Number.POSITIVE_INFINITY;
+  /** Whether a reply has shown a transaction whose other keys a trial may have found undecided. */
+  #hasShownCommit = false;
+  #isBusy = false;
 
   constructor(lookups: SharedLookups, context: Context) {
     this.#lookups = lookups;
     this.#context = context;
   }
 
-  /** Starts a call that reads through the shared lookups. */
+  /** Gives a call that reads through the shared lookups its place, before it starts. */
+  add(call: Call): void {
+    if (this.#context.services.isUnordered) return;
+    this.#queue.push({ call, handler: undefined, trial: undefined, known: undefined, sinceMs: 0 });
+  }
+
   start(call: Call, handler: Handler): void {
-    const mayReadAgain = !call.spec.hasOneKey && call.count > 2 && !this.#context.services.isUnordered;
-    if (!mayReadAgain && this.#queue.length === 0) {
-      this.#run(handler, call, call);
-      return;
+    const lookup = this.#queue.findLast((each) => each.call === call);
+    if (lookup === undefined) this.#run(handler, call, call);
+    else lookup.handler = handler;
+    this.#advance();
+  }
+
+  callDone(ended: Call): void {
+    // Only the reply of the first trial is passed on before its buffer is reused.
+    if (this.#isBusy || ended !== this.#queue[0]?.trial) ended.keep();
+    this.#advance();
+  }
+
+  /** Ends the calls whose trials now count, and starts the trials that are due. */
+  #advance(): void {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    for (const queue = this.#queue; queue.length > 0; ) {
+      if (this.#started > 0 && queue[0]!.trial!.isDone) this.#count(queue[0]!);
+      else if (this.#started < this.#startedMax && queue[this.#started]?.handler)
+        this.#try(queue[this.#started++]!);
+      else break;
     }
-    const lookup = { call, handler, trial: undefined };
-    this.#queue.push(lookup);
-    this.#try(lookup);
+    if (this.#queue.length === 0)
+      [this.#startedMax, this.#hasShownCommit] = [Number.POSITIVE_INFINITY, false];
+    this.#isBusy = false;
   }
 
   #try(lookup: Lookup): void {
     const { call, handler } = lookup;
+    const earlier = lookup.trial?.stamp?.heldVersion ?? 0;
     lookup.trial = new Call(call.spec, call.request, call.keyspace, this);
-    this.#run(handler, lookup.trial, call);
+    this.#run(handler!, lookup.trial, call); // it has started
+    lookup.known = undefined;
+    if (lookup.trial.isDone) return;
+    lookup.known = Math.max(earlier, this.#context.services.keyspace.ownVersion(call.key(1)));
+    lookup.sinceMs = monotonicMs();
   }
 
   #run(handler: Handler, call: Call, reader: Call): void {
@@ -52,22 +93,27 @@ export class LookupSequence {
     this.#lookups.reader = undefined;
   }
 
-  /** Ends the calls whose trials now count. */
-  callDone(ended: Call): void {
-    ended.keep();
-    if (this.#isEnding) return;
-    this.#isEnding = true;
-    while (this.#queue[0]?.trial?.isDone) {
-      const { call, trial } = this.#queue.shift()!;
-      call.valueBytes = trial!.valueBytes;
-      call.done(trial!.reply!);
-      if (trial!.hasReadAgain) this.#tryAgainAfter(call);
+  #count({ call, trial, known, sinceMs }: Lookup): void {
+    const { stamp, hasReadAgain, valueBytes, reply } = trial!;
+    if (this.#hasShownCommit && stamp?.heldBy === "undecided") {
+      this.#restart();
+      return;
     }
-    this.#isEnding = false;
+    this.#queue.shift();
+    this.#started--;
+    this.#startedMax++;
+    call.valueBytes = valueBytes;
+    call.done(reply!);
+    if (this.#started === 0 || known === undefined) return;
+    const pass = { tookMs: monotonicMs() - sinceMs, wallMs: this.#context.services.wallMs() };
+    if (hasReadAgain || (stamp !== undefined && isNewWrite(stamp, known, pass))) this.#restart();
+    else
+      this.#hasShownCommit ||=
+        stamp === undefined || (stamp.heldBy === "transaction" && stamp.heldVersion !== known);
   }
 
-  #tryAgainAfter(call: Call): void {
-    this.#lookups.discardAfter(call);
-    for (const lookup of this.#queue) this.#try(lookup);
+  #restart(): void {
+    this.#lookups.discardAll();
+    [this.#started, this.#startedMax, this.#hasShownCommit] = [0, RESTARTED_MAX, false];
   }
 }

@@ -70,11 +70,10 @@ export class SharedLookups implements Keyspace {
     this.#arrivals++;
   }
 
-  /** Leaves the waiting reads of all calls behind `last` unanswered, because those calls start again. */
-  discardAfter(last: Call): void {
+  /** Leaves the waiting reads unanswered, because their calls start again. */
+  discardAll(): void {
     this.noteArrival();
-    for (const { reads } of this.#queues.values())
-      for (const read of reads) if (read.call.inputEnd > last.inputEnd) read.waiter = undefined;
+    for (const { reads } of this.#queues.values()) for (const read of reads) read.waiter = undefined;
   }
 
   /** Starts the rounds that the budget now allows. */

@@ -5,13 +5,14 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
+import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { decide } from "../../../src/core/replica/compute-write-effect.ts";
 import { attributesOf } from "../../../src/core/shared/entry-attributes.ts";
 import { bareValue } from "../../../src/core/shared/entry-metadata.ts";
 import { OutputBufferLimit } from "../../../src/io/flow-control/output-buffer-limit.ts";
 import { RoundRobinScheduler } from "../../../src/io/flow-control/round-robin-scheduler.ts";
-import { newCounters } from "../../../src/redis/calls/command-context.ts";
+import { newCounters, type Services } from "../../../src/redis/calls/command-context.ts";
 import { CommandStatistics } from "../../../src/redis/calls/command-statistics.ts";
 import { newCommandFinder } from "../../../src/redis/commands/command-registry.ts";
 import { Connection, type ConnectionPorts } from "../../../src/redis/connection/connection.ts";
@@ -21,7 +22,7 @@ import { StallCheck } from "../../../src/redis/failover/stall-check.ts";
 import { EditQueue } from "../../../src/redis/keyspace/edit-queue.ts";
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "../../../src/redis/keyspace/keyspace.ts";
 import { ReadReservations } from "../../../src/redis/keyspace/read-reservations.ts";
-import { BatchPolicy } from "../../../src/redis/pipelining/ordered-writes.ts";
+import { BacklogCommits } from "../../../src/redis/pipelining/backlog-commits.ts";
 import { localFailure } from "../../../src/redis/protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "../../../src/redis/protocol/values.ts";
 import { WorkerJobHandler } from "../../../src/redis/script-worker/worker-job-handler.ts";
@@ -44,7 +45,7 @@ function asRead(stored: Got = NOT_FOUND): Got {
 
 export class DelayedKeyspace implements Keyspace {
   readonly isPrivateView = false;
-  readonly view = { ring: {}, allSpeak: () => true, lacking: () => [] };
+  readonly view = { ring: { ownerOf: () => undefined }, allSpeak: () => true, lacking: () => [] };
   /** How many reads and writes went to other nodes. */
   readonly rounds = { reads: 0, writes: 0 };
   /** This node answers reads of these keys at once. */
@@ -53,7 +54,7 @@ export class DelayedKeyspace implements Keyspace {
   /** This node's own copies, which lag. */
   readonly #copies = new Map<string, Got>();
   readonly #later: (run: () => void) => void;
-  #version = 0;
+  #version = stampOf(WALL_MS);
 
   constructor(later: (run: () => void) => void) {
     this.#later = later;
@@ -63,9 +64,14 @@ export class DelayedKeyspace implements Keyspace {
     return asRead(this.#copies.get(key));
   }
 
+  ownVersion(key: string): number {
+    return this.guess(key).version;
+  }
+
   get(key: string, want: Wanted, waiter: Waiter): void {
     const read = (): Got => {
-      const entry = asRead(this.#entries.get(key));
+      const stored = asRead(this.#entries.get(key));
+      const entry: Got = { ...stored, heldVersion: stored.version, heldBy: "write" };
       return want === "value" || want === "exists" ? { ...entry, version: 0, expiresAt: 0 } : entry;
     };
     if (this.isLocal(key)) waiter.settle(read());
@@ -160,11 +166,7 @@ export class SimulatedConnections {
       input: new InputBudget(),
       onRead: () => {},
       barrier: { pass: (work: () => void) => work() },
-      batches: new BatchPolicy(
-        2 ** 30,
-        () => true,
-        () => true,
-      ),
+      batches: new BacklogCommits(services as unknown as Services, () => this.hasQuorum),
       stalls: new StallCheck({
         detectStall: nothing,
         connections: () => this.#connections,

@@ -154,7 +154,9 @@ export function findDisorder(history: readonly Recorded[], isUnordered: boolean)
       return `${describe(read)} saw the later ${describe(write)}`;
     const missed = writesOf(key).filter(({ index }) => index > value);
     for (const earlier of sightings) {
-      const isKnown = earlier.by.repliedAt < read.sentAt || isOrdered(earlier.by, read, isUnordered);
+      const isTogether = earlier.by === read && !isUnordered;
+      const isKnown =
+        isTogether || earlier.by.repliedAt < read.sentAt || isOrdered(earlier.by, read, isUnordered);
       const isSameKey =
         earlier.key === key && earlier.by.connection === read.connection && earlier.by.index < read.index;
       if (isSameKey && earlier.value > value)
@@ -174,7 +176,7 @@ export function findDisorder(history: readonly Recorded[], isUnordered: boolean)
 function isOrdered(first: Recorded, second: Recorded, isUnordered: boolean): boolean {
   if (first.connection !== second.connection || first.index >= second.index) return false;
   if (first.fences < second.fences || second.isFence) return true;
-  if (first.writes === undefined && second.writes === undefined) return false;
+  if (first.writes === undefined && second.writes === undefined) return !isUnordered;
   return !isUnordered || tagsOf(first).some((tag) => tagsOf(second).includes(tag));
 }
 

@@ -24,6 +24,7 @@ test.each([
 ])("newRecordKey names a record of %i seconds when %s", (seconds, _, differences) => {
   const { transactionBytes, eviction, old, write } = { ...BUSY_NODE, ...differences };
   const services = {
+    keyspace: { view: {} },
     store: () => ({ eviction, unevictableUsage: () => ({ transactionBytes, bytesMax: 100 }) }),
   };
   const ports = { services, view: { asRead: () => ({ found: true, ...old }) } } as unknown as RecordPorts;

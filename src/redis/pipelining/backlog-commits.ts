@@ -1,0 +1,220 @@
+// Commits the batches of a node's connections (`backlog.ts`). A batch takes effect at one instant, which keeps
+// the order of its commands.
+//
+// Invariants:
+// 1. A batch that has written nothing gives no reply. Its commands run one at a time instead, so neither a
+//    conflict nor the limit of one command becomes the error of another.
+// 2. Batches with a common key form a group and share their commits. While it runs, even a single write of
+//    one of its keys joins it, so the writes of this node do not make it conflict.
+// 3. After a conflict, the groups of all nodes take turns. After one during a turn, they also reserve their
+//    keys against single writes. That only saves attempts: the commit still checks what was read.
+
+import { monotonicMs } from "../../io/time/clock.ts";
+import { attempt, type Outcome } from "../atomic/optimistic-commit.ts";
+import { prefetch } from "../atomic/prefetch.ts";
+import type { Context, Services } from "../calls/command-context.ts";
+import { runHandler } from "../calls/run-handler.ts";
+import { GuardedKeyspace } from "../failover/guarded-keyspace.ts";
+import { asMaybeApplied } from "../keyspace/fan-out.ts";
+import { release, reserve } from "../keyspace/key-reservations.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import type { KeyView } from "../keyspace/transaction-view.ts";
+import { errorOf, localFailure } from "../protocol/errors.ts";
+import type { Reply } from "../protocol/reply.ts";
+import { BATCH_BYTES_MAX, BATCH_KEYS_MAX, type Batch, bytesOf, findBatch, type Step } from "./backlog.ts";
+import { runOnView } from "./batch-runner.ts";
+
+const ATTEMPTS_MAX = 5;
+/** The key whose reservation is the turn of invariant 3. Nothing is stored under it. */
+const TURN = "\0\0turn";
+/** How long a node keeps the precautions of invariant 3. Its first attempts would otherwise all be lost. */
+const PRECAUTION_MS = 1_000;
+/** With more groups, single writes share their frames between nodes, so a batch must be longer to pay. */
+const GROUPS_MAX = 4;
+
+const BUG = asMaybeApplied(localFailure("ERR_UNSUPPORTED", "internal error: see the node's log"));
+
+interface Job extends Batch {
+  readonly context: Context;
+  end(): void;
+}
+
+/** `undefined` if the commands must be chosen again, without those that are now marked to run alone. */
+type Replies = ReadonlyMap<Step, Reply> | undefined;
+
+export class BacklogCommits {
+  readonly #services: Services;
+  readonly #allowsPlainWrites: () => boolean;
+  /** The waiting jobs of each group, by the keys of all its jobs. A connection or a lane has one at most. */
+  readonly #groups = new Map<string, Job[]>();
+  #groupCount = 0;
+  /** Until when commits of several keys take turns, and reserve their keys. */
+  #turnsUntilMs = 0;
+  #reservesUntilMs = 0;
+
+  constructor(services: Services, allowsPlainWrites: () => boolean) {
+    this.#services = services;
+    this.#allowsPlainWrites = allowsPlainWrites;
+  }
+
+  /** Whether a write without a backlog can skip {@link BacklogCommits.maybeBatch}. */
+  get isIdle(): boolean {
+    return this.#groupCount === 0;
+  }
+
+  /**
+   * If the write `first` has a batch, replaces its handler by one that runs the batch first.
+   *
+   * @param followers The commands that wait behind `first`, in order.
+   */
+  maybeBatch(first: Step, followers: Iterable<Step>, context: Context): Batch | undefined {
+    const batch = findBatch(first, followers, {
+      database: context.session.database,
+      sizeOf: this.#services.localSize,
+      allowsPlainWrites: this.#allowsPlainWrites(),
+      demandOn: (keys) =>
+        keys.some((key) => this.#groups.has(key)) ? 0 : Math.max(1, this.#groupCount - GROUPS_MAX),
+    });
+    if (batch === undefined) return undefined;
+    const { handler } = first;
+    first.handler = (call) => {
+      first.handler = handler;
+      this.#add({ ...batch, context, end: () => runHandler(first.handler, call, context) });
+      return undefined;
+    };
+    return batch;
+  }
+
+  #add(job: Job): void {
+    const shared = job.keys.find((key) => this.#groups.has(key));
+    const group = shared === undefined ? [] : this.#groups.get(shared)!;
+    group.push(job);
+    this.#hold(job, group);
+    if (shared === undefined) void this.#drain(group);
+  }
+
+  #hold({ keys }: Job, group: Job[]): void {
+    for (const key of keys) if (!this.#groups.has(key)) this.#groups.set(key, group);
+  }
+
+  async #drain(group: Job[]): Promise<void> {
+    const { edits, onBug } = this.#services;
+    this.#groupCount++;
+    // The other connections of this turn of the event loop can still join.
+    await undefined;
+    while (group.length > 0) {
+      const jobs = group.splice(0, fittingCount(group));
+      // Other transactions lock in the same order, which avoids deadlock.
+      const keys = [...new Set(jobs.flatMap((job) => job.keys))].sort();
+      for (const key of keys) await new Promise<void>((resolve) => edits.enter(key, resolve));
+      const outcome = await this.#commit(jobs, keys).catch((error: unknown) => {
+        onBug(error);
+        return { kind: "failed", failure: BUG } as const;
+      });
+      for (const key of keys) {
+        edits.leave(key);
+        if (this.#groups.get(key) === group) this.#groups.delete(key);
+      }
+      for (const job of group) this.#hold(job, group);
+      for (const job of jobs) settle(job, outcome);
+    }
+    this.#groupCount--;
+  }
+
+  async #commit(jobs: readonly Job[], keys: readonly string[]): Promise<Outcome<Replies>> {
+    const { keyspace } = this.#services;
+    let used: ReadonlySet<string> = new Set();
+    const atomic = {
+      ...{ keyspace: this.#keyspaceOf(jobs), context: jobs[0]!.context },
+      ...{ watched: new Map(), writes: keys, confirmsReads: true },
+      async run(view: KeyView, frozen: Context): Promise<Replies> {
+        const replies = await run(jobs, keys, view, frozen);
+        const { writeSet, observed } = view;
+        used = new Set(writeSet.size === 0 ? [] : [...writeSet.keys(), ...observed.keys()]);
+        return replies;
+      },
+    };
+    for (let round = 0; round < ATTEMPTS_MAX; round++) {
+      const nowMs = monotonicMs();
+      const takesTurn = keys.length > 1 && nowMs < this.#turnsUntilMs;
+      const reserves = takesTurn ? nowMs < this.#reservesUntilMs : round > 0;
+      const turn = await reserve(keyspace, takesTurn ? [TURN] : []);
+      // Only one group has the turn, so it needs no order to avoid deadlock.
+      const reserved = reserves
+        ? (await Promise.all(keys.map((key) => reserve(keyspace, [key])))).flat()
+        : [];
+      const outcome = await attempt(atomic, reserves ? 1 : 0, () => undefined);
+      // A commit ends the reservations of its keys.
+      release(keyspace, [...reserved.filter((key) => outcome.kind !== "done" || !used.has(key)), ...turn]);
+      if (outcome.kind !== "conflict") return outcome;
+      if (keys.length > 1) this.#turnsUntilMs = monotonicMs() + PRECAUTION_MS;
+      if (takesTurn) this.#reservesUntilMs = this.#turnsUntilMs;
+    }
+    return { kind: "busy" };
+  }
+
+  /** The commit checks every read, so an attempt without reservations takes this node's own copies, however old. */
+  #keyspaceOf(jobs: readonly Job[]): Keyspace {
+    const { keyspace } = this.#services;
+    // A write has a guard of its own.
+    const guards = jobs.map(({ steps }) => steps[0]!.call.keyspace as GuardedKeyspace);
+    const guarded = new GuardedKeyspace(keyspace, {
+      ...{ stalls: guards[0]!.stalls, gate: guards[0]!.gate },
+      isAbandoned: () => guards.some((guard) => guard.isAbandoned()),
+    });
+    return {
+      isPrivateView: false,
+      get(key, want, waiter, read) {
+        const guess = read === undefined ? keyspace.guess(key) : undefined;
+        if (guess === undefined) guarded.get(key, want, waiter, read);
+        else waiter.settle(guess);
+      },
+      write: (key, change, waiter) => guarded.write(key, change, waiter),
+    };
+  }
+}
+
+/** How many jobs from the front fit in one commit; at least 1. */
+function fittingCount(jobs: readonly Job[]): number {
+  let [keys, bytes] = [0, 0];
+  const count = jobs.findIndex((job) => {
+    keys += job.keys.length;
+    bytes += job.bytes;
+    return keys > BATCH_KEYS_MAX || bytes > BATCH_BYTES_MAX;
+  });
+  return count === -1 ? jobs.length : count;
+}
+
+/** The sizes of the values on other nodes show only now. */
+async function run(
+  jobs: readonly Job[],
+  keys: readonly string[],
+  view: KeyView,
+  frozen: Context,
+): Promise<Replies> {
+  const isLoaded = await prefetch(view, keys, 2 * BATCH_BYTES_MAX);
+  let bytes = 0;
+  for (const step of jobs.flatMap(({ steps }) => steps)) {
+    bytes += bytesOf(step, (key) => view.asRead(key)?.size);
+    if (bytes <= 2 * BATCH_BYTES_MAX) continue;
+    step.runsAlone = true;
+    bytes = 0;
+  }
+  if (!isLoaded || jobs.some(({ steps }) => steps.some((step) => step.runsAlone))) return undefined;
+  return runOnView(jobs, view, frozen.services);
+}
+
+function settle({ steps, end }: Job, outcome: Outcome<Replies>): void {
+  const isUncertain = outcome.kind === "failed" && outcome.failure.applied === "maybe";
+  const replies = outcome.kind === "done" ? outcome.result : undefined;
+  for (const step of steps) {
+    if (outcome.kind !== "done" && !isUncertain) step.runsAlone = true;
+    step.isBatched = isUncertain || replies !== undefined;
+    // A message is published in its own turn, after the commit.
+    if (!step.isBatched || step.claim.kind === "message") continue;
+    // Even a read fails, because it could now see a write that was sent after it.
+    const reply = isUncertain ? errorOf(outcome.failure, true) : replies!.get(step)!;
+    step.handler = () => reply;
+  }
+  end();
+}

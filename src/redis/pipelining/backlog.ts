@@ -1,0 +1,102 @@
+// Chooses the commands of a backlog that run as one transaction (`backlog-commits.ts`). A backlog is a write
+// and the commands that wait behind it: on its connection, or in the unordered mode in its lane.
+//
+// Keys live on different nodes, so single writes keep their order only by taking a round each. A transaction
+// takes three rounds for all of them, but costs more for each key, and also locks the keys that it only reads.
+
+import type { Call } from "../calls/command-call.ts";
+import type { Handler } from "../calls/command-context.ts";
+import { keysOf, mayWrite } from "../commands/transactions.ts";
+import { ALONE } from "../order/command-claims.ts";
+import type { Claim } from "../order/command-order.ts";
+import type { Queued } from "../session/session.ts";
+
+/** Fewer writes cost less one at a time. */
+const WRITES_MIN = 8;
+/** A script or a MULTI is a transaction anyway, so it counts as this many writes. */
+const WRITES_PER_TRANSACTION = 4;
+/** Locking more keys costs more than the round that a write saves. */
+const KEYS_PER_WRITE_MAX = 8;
+/** Limits on one commit. A command's bytes are those of its request, and of the values under its keys. */
+export const BATCH_KEYS_MAX = 1_024;
+export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
+/** A larger command runs alone, because a commit replicates the old values too. */
+const COMMAND_BYTES_MAX = 32 * 1024;
+
+/** These write a key that they do not name as such. */
+const ACROSS_DATABASES: ReadonlySet<string> = new Set(["copy", "move"]);
+
+/** A parsed request. Its call has already ended if the request was refused or only queued. */
+export interface Step {
+  readonly call: Call;
+  readonly claim: Claim;
+  handler: Handler;
+  /** Whether the command has run in a batch, so that `handler` only returns its reply. */
+  isBatched?: boolean;
+  /** Whether the command must not run in a batch, because one has failed or its values are large. */
+  runsAlone?: boolean;
+  /** Its keys, once {@link findBatch} has looked at it. */
+  keys?: readonly string[];
+}
+
+/** Consecutive commands, from a write to a write. */
+export interface Batch {
+  readonly steps: readonly Step[];
+  readonly keys: readonly string[];
+  readonly bytes: number;
+}
+
+export interface BatchRules {
+  readonly database: number;
+  /** The size of a key's value; `undefined` if it is not known. */
+  sizeOf(key: string): number | undefined;
+  /** Whether commands that are not transactions anyway may be part of one. */
+  readonly allowsPlainWrites: boolean;
+  /** Multiplies the writes that a batch needs; 0 if even a single write must take its turn in one. */
+  demandOn(keys: readonly string[]): number;
+}
+
+/** Returns the longest batch from `first` on that is worth its commit, if there is one. */
+export function findBatch(first: Step, followers: Iterable<Step>, rules: BatchRules): Batch | undefined {
+  const steps: Step[] = [];
+  const keys = new Set<string>();
+  let [bytes, writes, writesMin] = [0, 0, WRITES_MIN];
+  let best = { count: 0, keyCount: 0, bytes };
+  for (const step of [first, ...followers]) {
+    const commands = step.call.isDone ? [] : commandsOf(step.call);
+    if (
+      step.claim === ALONE ||
+      step.runsAlone ||
+      commands.some(({ spec }) => ACROSS_DATABASES.has(spec.name))
+    )
+      break;
+    const isTransaction = step.call.transaction !== undefined || step.call.spec.group === "scripting";
+    const isWrite = commands.some(mayWrite);
+    if (isWrite && !isTransaction && !rules.allowsPlainWrites) break;
+    for (const { request } of commands) request.database = rules.database;
+    step.keys ??= keysOf(commands);
+    if (step === first) writesMin *= rules.demandOn(step.keys);
+    for (const key of step.keys) keys.add(key);
+    bytes += bytesOf(step, rules.sizeOf);
+    if (bytes > BATCH_BYTES_MAX || keys.size > BATCH_KEYS_MAX) break;
+    steps.push(step);
+    if (!isWrite) continue;
+    writes += isTransaction ? WRITES_PER_TRANSACTION : 1;
+    if (writes >= writesMin && keys.size <= writes * KEYS_PER_WRITE_MAX)
+      best = { count: steps.length, keyCount: keys.size, bytes };
+  }
+  if (best.count === 0) return undefined;
+  return { steps: steps.slice(0, best.count), keys: [...keys].slice(0, best.keyCount), bytes: best.bytes };
+}
+
+/** What a step adds to its batch; `Infinity` if it is too large for any. */
+export function bytesOf({ call, keys = [] }: Step, sizeOf: BatchRules["sizeOf"]): number {
+  let bytes = call.transaction?.bytes ?? call.request.bytes;
+  for (const key of keys) bytes += sizeOf(key) ?? 0;
+  return bytes > COMMAND_BYTES_MAX ? Number.POSITIVE_INFINITY : bytes;
+}
+
+/** The command, or those of its transaction. */
+export function commandsOf(call: Call): readonly Queued[] {
+  return call.transaction?.queue ?? [call];
+}
