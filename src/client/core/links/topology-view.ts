@@ -3,7 +3,8 @@
 //
 // The last topology received wins, whichever node sent it. One without a ring is ignored: its node has not
 // joined yet. An outdated view is safe, because any node accepts any key and forwards the request. A node
-// also pushes a newer topology as soon as it has one.
+// also pushes a newer topology as soon as it has one. But the client disconnects from nodes outside its ring,
+// and would miss their corrections. So their ring is ignored while one of its members is connected.
 //
 // After its first push, a node sends only deltas against its own previous view, which may differ from the
 // client's. So each delta names the ID of the ring that must result. If the client has a ring with that ID
@@ -26,6 +27,12 @@ const RECENT_MAX = 3;
 
 /** The result of a topology update: applied (`taken`), a duplicate (`known`), or not applicable. */
 export type UpdateOutcome = "taken" | "known" | "mismatch";
+
+/** The address that a topology came from, and the connected nodes. */
+export interface Sender {
+  readonly address: string;
+  readonly connected: readonly { readonly address: string }[];
+}
 
 /** A ring, and its members as last reported. */
 interface KnownRing {
@@ -90,13 +97,14 @@ export class TopologyView {
   }
 
   /**
-   * Applies a full topology sent by a node. Returns false if it has no ring, or if the ring computed from its
+   * Applies a full topology sent by a node. Returns false if it is ignored, or if the ring computed from its
    * members has another ID than the node announced. The slot table is rebuilt only when the ring changes.
    */
-  apply(topology: Topology): boolean {
+  apply(topology: Topology, sender?: Sender): boolean {
     const inRing = topology.members.filter((member) => isInRing(member.ringState));
     if (topology.ringId === "" || inRing.length === 0) return false;
     if (topology.ringId !== this.ringId) {
+      if (this.#ring !== undefined && sender !== undefined && isSecondHand(inRing, sender)) return false;
       const ring = this.#ringOf(topology, inRing);
       if (ring === undefined) return false;
       this.#ring = ring;
@@ -113,7 +121,7 @@ export class TopologyView {
   }
 
   /** Applies a topology delta, and checks that the resulting ring has the ID that the delta announces. */
-  applyUpdate(update: TopologyUpdate): UpdateOutcome {
+  applyUpdate(update: TopologyUpdate, sender?: Sender): UpdateOutcome {
     const topology = this.#topology;
     if (topology === undefined) return "mismatch";
     const { ringId } = update;
@@ -123,7 +131,7 @@ export class TopologyView {
     // Several nodes send the same update, so ignore one that changes nothing.
     if (members === topology.members && ringId === this.ringId) return "known";
     const isMismatch = known !== undefined && known.ring.members.length !== members.length;
-    return !isMismatch && this.apply({ ...topology, ringId, members }) ? "taken" : "mismatch";
+    return !isMismatch && this.apply({ ...topology, ringId, members }, sender) ? "taken" : "mismatch";
   }
 
   #ringOf(topology: Topology, members: readonly TopologyMember[]): Ring | undefined {
@@ -138,4 +146,11 @@ export class TopologyView {
     this.#recent.length = Math.min(this.#recent.length, RECENT_MAX);
     return ring;
   }
+}
+
+/** Whether the sender is none of the members, although one of them can report its own ring. */
+function isSecondHand(members: readonly TopologyMember[], sender: Sender): boolean {
+  const isMember = ({ address }: Pick<Sender, "address">): boolean =>
+    members.some((member) => member.address === address);
+  return !isMember(sender) && sender.connected.some(isMember);
 }

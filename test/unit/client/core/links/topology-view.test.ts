@@ -53,6 +53,24 @@ describe("TopologyView", () => {
     expect(view.member("e" as MemberId)?.address).toBe("e:1");
   });
 
+  test.each([
+    { sender: "e", connected: ["a", "e"], ring: WITH_E, when: "lacks its sender, and a member is connected" },
+    { sender: "e", connected: ["e"], ring: ABCD, when: "lacks its sender, and no member is connected" },
+    { sender: "a", connected: ["a", "e"], ring: ABCD, when: "has its sender" },
+  ])(
+    "apply takes another ring unless a member could report it, tried with one that $when",
+    ({ sender, connected, ring }) => {
+      const view = viewOf(WITH_E);
+
+      view.apply(ABCD, {
+        address: `${sender}:1`,
+        connected: connected.map((id) => ({ address: `${id}:1` })),
+      });
+
+      expect(view.ringId).toBe(ring.ringId);
+    },
+  );
+
   test("follows a node back to a ring that it had before", () => {
     const view = viewOf(ABCD);
     view.applyUpdate(news(ABCD, WITH_E));
