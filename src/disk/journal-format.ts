@@ -140,7 +140,8 @@ export class JournalEncoder implements StoreJournal {
   #maybeAddValue(slot: Slot, entry: Entry, patch: Patch | undefined): boolean {
     const { key, value } = entry;
     // A transaction in flight loses its keys, because its record may be lost with another node.
-    if (value === undefined || isPrepared(entry) || isRecordKey(key)) return false;
+    // An intent in place is recorded, because its outcome is a patch. A replay drops it if none follows.
+    if (value === undefined || (isPrepared(entry) && patch === undefined) || isRecordKey(key)) return false;
     this.valueBytesLeft -= VALUE_FRAME_BYTES + key.length + value.length + (patch?.bytes.length ?? 0);
     if (this.valueBytesLeft <= 0) {
       this.#add(CHANGE.valuesEnded, slot, entry);

@@ -11,10 +11,11 @@ import { slotOfKey } from "../base/hashing/hash.ts";
 import type { Slot } from "../base/ids.ts";
 import { NO_CLIENT } from "../core/messages/special-values.ts";
 import type { Entry } from "../core/messages/values.ts";
-import { settledEntry } from "../core/replica/write-intents.ts";
 import type { CrashChanges } from "../core/shared/warm-start.ts";
 import { compareVersions, type EntryVersion, invalidatedEntryOf, isPrepared } from "../core/store/entry.ts";
 import type { MergeOptions, Store } from "../core/store/store.ts";
+import { HEAD } from "../core/store/value-head.ts";
+import { settledEntry } from "../core/store/write-intents.ts";
 import { CHANGE, type JournalChange, readChanges, storedKindOf } from "./journal-format.ts";
 import {
   checkFormat,
@@ -39,6 +40,8 @@ export class JournalReplay implements CrashChanges {
   changes = 0;
   readonly #store: Store;
   readonly #writtenMs: number;
+  /** The keys for which the journal has a write intent. */
+  readonly #prepared = new Set<string>();
 
   /**
    * @param tombstones An empty store. At its limit, it raises its floors in place of the oldest tombstones.
@@ -59,11 +62,11 @@ export class JournalReplay implements CrashChanges {
     if (kind === FRAME.changes) for (const change of readChanges(payload)) this.#apply(change);
   }
 
-  /** Removes the snapshot's write intents. Their transactions may have committed by a record that is lost. */
+  /** Removes the write intents that are left. Their transactions may have committed by a record that is lost. */
   forgetIntents(keys: readonly string[]): void {
-    for (const key of keys) {
+    for (const key of [...keys, ...this.#prepared]) {
       const slot = slotOfKey(key);
-      const entry = this.#store.peek(slot, key);
+      const entry = this.#store.peek(slot, key, HEAD);
       if (entry !== undefined && isPrepared(entry))
         this.#outdate(slot, tombstoneAt(key, settledEntry(entry, "lost")));
     }
@@ -72,6 +75,7 @@ export class JournalReplay implements CrashChanges {
   #redo({ slot, entries }: SlotPiece): void {
     const [entry, base] = Array.from(entries, unpack);
     checkFormat(entry !== undefined);
+    if (isPrepared(entry)) this.#prepared.add(entry.key);
     const patch = base?.value && { patch: { base, bytes: base.value } };
     this.#store.merge(slot, entry, this.#writtenMs, { ...ANY_VERSION, isRestored: true, ...patch });
     // This removes the old value if the store had no room, or lacked the patch's base.

@@ -262,7 +262,7 @@ const changeRateLimit = struct<Omit<RateLimitChange, "type">>({
 });
 const changeReserve = struct<{ holdMs: number }>({ holdMs: millis });
 
-const transactionItem = struct<TransactionItem>({ key, ...putFields, isRead: bool });
+const transactionItem = struct<Omit<TransactionItem, "isRevision">>({ key, ...putFields, isRead: bool });
 const transactionItems = list(transactionItem, TRANSACTION_KEYS_MAX);
 
 /** The codec of a write's operation, encoded as `[type number, fields]`. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { recordKeyOf } from "../../src/core/replica/write-intents.ts";
+import { recordKeyOf } from "../../src/core/store/write-intents.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { loadKeys } from "./callers/load.ts";
 import type { Settled } from "./world/client-adapter.ts";

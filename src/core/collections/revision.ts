@@ -24,7 +24,7 @@ const CHANGED_MAX = 16_384;
 /** How many ways to align two lists are tried. More than one is needed only if elements repeat. */
 const ALIGNMENTS_MAX = 8;
 
-type Step = readonly [(typeof OPERATIONS)[number], members: Uint8Array];
+export type Step = readonly [(typeof OPERATIONS)[number], members: Uint8Array];
 
 /** Returns the edit that turns `read` into `write`; `undefined` unless it is under half of `write`'s size. */
 export function revisionOf(
@@ -46,10 +46,29 @@ export function revisionOf(
 /** Returns the edit that removes and then puts members, if the collection has the version. */
 export function revisionOfMembers(
   kind: CollectionKind,
-  { removed, put }: Readonly<Record<"removed" | "put", readonly MemberRecord[]>>,
+  changes: MemberChanges,
   entry: Pick<Entry, "version" | "expiresAt">,
 ): CollectionEdit {
-  return revisionWith(kind, [...stepOf(kind, "remove", removed), ...stepOf(kind, "put", put)], entry);
+  return revisionWith(kind, stepsOfMembers(kind, changes), entry);
+}
+
+type MemberChanges = Readonly<Record<"removed" | "put", readonly MemberRecord[]>>;
+
+export function stepsOfMembers(kind: CollectionKind, { removed, put }: MemberChanges): readonly Step[] {
+  return [...stepOf(kind, "remove", removed), ...stepOf(kind, "put", put)];
+}
+
+/** Keeps a list's ranks from `from` up to, but not including, `to`. Then pushes elements at both ends. */
+export function stepsOfList(
+  [from, to]: readonly [number, number],
+  { first, last }: Readonly<Record<"first" | "last", readonly Uint8Array[]>>,
+): readonly Step[] {
+  const recordOf = (element: Uint8Array): MemberRecord => [element, NO_PAYLOAD];
+  return [
+    ["keepRange", packSelection("list", from < to ? byRanks(from, to - 1) : byRanks(1, 0), 0)],
+    ...stepOf("list", "pushFirst", first.map(recordOf)),
+    ...stepOf("list", "pushLast", last.map(recordOf)),
+  ];
 }
 
 interface ChangedPart {
@@ -92,7 +111,7 @@ function listEndSteps({ before, after, isFromEnd }: ChangedPart): readonly Step[
   ];
 }
 
-function revisionWith(
+export function revisionWith(
   kind: CollectionKind,
   steps: readonly Step[],
   { version, expiresAt }: Pick<Entry, "version" | "expiresAt">,
@@ -160,7 +179,7 @@ function stepsBetween(kind: CollectionKind, { before, after }: Versions): readon
     else put.push(after.at(to++));
     if (order <= 0) from++;
   }
-  return [...stepOf(kind, "remove", removed), ...stepOf(kind, "put", put)];
+  return stepsOfMembers(kind, { removed, put });
 }
 
 /** Negative if `old` was removed, positive if `next` was inserted before it, and 0 if `next` replaces it. */
@@ -182,12 +201,11 @@ function listSteps({ before, after }: Versions): readonly Step[] | undefined {
       while (before.equals(from + length, after, to + length)) length++;
       if (length > 0) alignments++;
       if (length === 0 || after.size - length > Math.min(length, CHANGED_MAX)) continue;
-      const recordsAt = (ranks: readonly number[]): MemberRecord[] => ranks.map((rank) => after.at(rank));
-      return [
-        ["keepRange", packSelection("list", byRanks(from, from + length - 1), 0)],
-        ...stepOf("list", "pushFirst", recordsAt(ranksBetween(0, to).reverse())),
-        ...stepOf("list", "pushLast", recordsAt(ranksBetween(to + length, after.size))),
-      ];
+      const elementAt = (rank: number): Uint8Array => after.at(rank)[0];
+      return stepsOfList([from, from + length], {
+        first: ranksBetween(0, to).reverse().map(elementAt),
+        last: ranksBetween(to + length, after.size).map(elementAt),
+      });
     }
   }
   return undefined;

@@ -27,6 +27,14 @@ import {
 /** The encoded selection that returns a collection's outline, without decoding its members. */
 export const OUTLINE: Uint8Array = new Uint8Array(0);
 
+/** A transaction fetches a larger collection only in parts (`write/partial-collection.ts`). */
+export const WHOLE_BYTES_MAX = 32 * 1024;
+/**
+ * The encoded selection that returns the outline of a collection above {@link WHOLE_BYTES_MAX}, and any other
+ * value whole. It is the only one of its length. Release 0.11.0 takes it for an invalid one.
+ */
+export const WHOLE_IF_SMALL: Uint8Array = new Uint8Array(2);
+
 /** The types of selection, in the order of their encoded numbers. */
 const TYPES = ["members", "rank", "score", "lex", "scan", "random"] as const;
 /** Where a range's bound lies: before or after the members equal to it, or at an end of the sorted set. */
@@ -157,11 +165,9 @@ export function rangeOf(
   selection: Selection,
 ): readonly [from: number, to: number, total: number] {
   const { type, operands, start, count, isReverse } = selection;
-  const { size } = collection;
   if (type !== "score" && type !== "lex") {
-    const from = Math.min(size, Math.max(0, start < 0 ? size + start : start));
-    const to = Math.max(from, Math.min(size, (count < 0 ? size + count : count) + 1));
-    return isReverse ? [size - to, size - from, to - from] : [from, to, to - from];
+    const [from, to] = ranksOf(collection.size, selection);
+    return [from, to, to - from];
   }
   const low = rankOfBound(collection, type, operands[0]!);
   const total = Math.max(0, rankOfBound(collection, type, operands[1]!) - low);
@@ -169,6 +175,13 @@ export function rangeOf(
   const taken = Math.min(total - skipped, count < 0 ? total : count);
   const from = low + (isReverse ? total - skipped - taken : skipped);
   return [from, from + taken, total];
+}
+
+/** The ranks of a `rank` selection among `size` members: from the first up to, but not including, the second. */
+export function ranksOf(size: number, { start, count, isReverse }: Selection): readonly [number, number] {
+  const from = Math.min(size, Math.max(0, start < 0 ? size + start : start));
+  const to = Math.max(from, Math.min(size, (count < 0 ? size + count : count) + 1));
+  return isReverse ? [size - to, size - from] : [from, to];
 }
 
 /** Returns the integers from `from` up to, but not including, `to`. */

@@ -25,7 +25,6 @@ import { collectionKindOf, packRecords } from "../collections/collection-format.
 import { type FeedItem, GAP } from "../messages/subscriptions.ts";
 import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
-import { isCommittedWrite, isSettledFrom, readPrepared } from "../replica/write-intents.ts";
 import {
   appendixOf,
   bareValue,
@@ -35,6 +34,7 @@ import {
 } from "../shared/entry-metadata.ts";
 import { isExpired, isPrepared } from "../store/entry.ts";
 import type { KeyObserver, RemovalCause, Store, StoredChange } from "../store/store.ts";
+import { isCommittedWrite, isSettledFrom, readPrepared } from "../store/write-intents.ts";
 import type { Feed, SubscriberQueues } from "./subscriber-queues.ts";
 import { effectsOf, withEffects } from "./write-effects.ts";
 

@@ -6,6 +6,7 @@
 // RELEASING.md says how to raise the numbers.
 
 import { storesLongHeader } from "../shared/entry-metadata.ts";
+import { isPartialIntent, revisionIn } from "../store/write-intents.ts";
 import { type GossipMessage, recordsOf } from "./members.ts";
 import type { Message } from "./message.ts";
 import type { Topology, TopologyUpdate } from "./replies.ts";
@@ -33,11 +34,17 @@ const ADDED: Additions = {
 
   digestQuery: true,
   digestReply: true,
-  promised: ({ history }) => history?.writes.flat().some(({ isDecided }) => isDecided) === true,
+  promised: ({ history, entry }) =>
+    history?.writes.flat().some(({ isDecided }) => isDecided) === true || isPartialIntent(entry),
+
+  readReply: ({ entry }) => isPartialIntent(entry),
+  decide: ({ entry }) => isPartialIntent(entry),
 
   // A node of the previous release would drop the tags of a counter or collection that it creates.
   write: ({ change }) => storesLongHeader(change),
-  forward: ({ request }) => request.kind === "write" && storesLongHeader(request.change),
+  forward: ({ request }) =>
+    request.kind === "write" &&
+    (storesLongHeader(request.change) || revisionIn(request.change) !== undefined),
 };
 
 /**

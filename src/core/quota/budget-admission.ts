@@ -5,17 +5,21 @@
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import { formatBytes } from "../../base/text/units.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import { PROTOCOL_3 } from "../messages/protocol.ts";
 import type { WriteRequest } from "../messages/requests.ts";
-import { INTENT_HEADER_BYTES } from "../replica/write-intents.ts";
 import { isLock } from "../shared/entry-metadata.ts";
 import { isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { admittedRoom, INDEX_BYTES, memoryNeeded } from "../store/unevictable-budget.ts";
 import { HEAD } from "../store/value-head.ts";
+import { INTENT_HEADER_BYTES } from "../store/write-intents.ts";
 import { RECORD_BYTES } from "./pinned-write-size.ts";
 
 /** The most that a record's header and padding grow when its entry becomes a write intent. */
 const HEADER_GROWTH_BYTES = 24;
+
+/** Values that one commit leaves in place need no room, up to this share of the memory. */
+const IN_PLACE_SHARE_MAX = 0.8;
 
 interface AdmissionParts {
   readonly store: Store;
@@ -38,9 +42,12 @@ export function budgetRefusal(request: WriteRequest, parts: AdmissionParts): str
   return `The transaction needs ${formatBytes(growth)} on ${node}, which has room for ${formatBytes(room)} beside ${held}: use fewer keys, or set memory to at least ${neededMiB}mb`;
 }
 
-function growthOf({ key, change, attempt }: WriteRequest, { store, view }: AdmissionParts): number {
-  if (change.type === "put")
-    return isPrepared(change) ? (change.value?.length ?? 0) + heldGrowth(store, key) : 0;
+function growthOf({ key, change, attempt }: WriteRequest, parts: AdmissionParts): number {
+  const { store, view } = parts;
+  if (change.type === "put") {
+    if (!isPrepared(change)) return 0;
+    return (change.value?.length ?? 0) + (staysInPlace(key, parts) ? 0 : heldGrowth(store, key));
+  }
   // A retried commit writes no keys, and an earlier attempt may have taken the lock.
   if (attempt > 1) return 0;
   if (change.type === "set") {
@@ -49,11 +56,20 @@ function growthOf({ key, change, attempt }: WriteRequest, { store, view }: Admis
   }
   if (change.type !== "commit") return 0;
   let growth = newRecordBytes(key);
+  let inPlaceBytes = 0;
   for (const item of change.items) {
     if (view.ring?.isReplica(slotOfKey(item.key), view.self) !== true) continue;
-    growth += INTENT_HEADER_BYTES + key.length + (item.value?.length ?? 0) + heldGrowth(store, item.key);
+    growth += INTENT_HEADER_BYTES + key.length + (item.value?.length ?? 0);
+    if (staysInPlace(item.key, parts)) inPlaceBytes += heldGrowth(store, item.key);
+    else growth += heldGrowth(store, item.key);
   }
-  return growth;
+  // Those values cannot be evicted either, and the store must still find room for other writes.
+  return growth + (inPlaceBytes > IN_PLACE_SHARE_MAX * store.unevictableUsage().bytesMax ? inPlaceBytes : 0);
+}
+
+/** Whether a write intent would leave the key's old value in place (`store/write-intents.ts`). */
+function staysInPlace(key: string, { store, view }: AdmissionParts): boolean {
+  return store.isChunked(slotOfKey(key), key) && view.allSpeak(PROTOCOL_3);
 }
 
 /** What a write intent adds for the key and its old value, which count already if they are unevictable. */

@@ -2,9 +2,9 @@
 // Computes how many bytes a write adds to them, for `pinned-quota.ts`.
 
 import type { Change } from "../messages/values.ts";
-import { isQuotaExempt, readPrepared } from "../replica/write-intents.ts";
 import { isExpired, isPrepared } from "../store/entry.ts";
 import type { EntryHead } from "../store/store.ts";
+import { isQuotaExempt, readPrepared } from "../store/write-intents.ts";
 import { editGrowth } from "./pinned-collection-size.ts";
 import { COUNTER_BYTES, RECORD_BYTES } from "./pinned-write-size.ts";
 

@@ -1,9 +1,9 @@
 // Computes how many bytes an edit adds to a pinned (never evicted) collection, for `pinned-quota.ts`.
 
 import type { CollectionEdit, Entry } from "../messages/values.ts";
-import { readPrepared } from "../replica/write-intents.ts";
 import { isPinned } from "../shared/entry-metadata.ts";
 import { isPrepared } from "../store/entry.ts";
+import { readPrepared } from "../store/write-intents.ts";
 import { isPinning } from "./pinned-write-size.ts";
 
 /** Overhead allowed per edit: the store's record header, padding, and the result of an increment. */

@@ -1,9 +1,9 @@
 // Computes how many bytes a write adds to a replica's pinned (never evicted) entries, for `pinned-quota.ts`.
 
 import { type Change, type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { readPrepared } from "../replica/write-intents.ts";
 import { isPinned } from "../shared/entry-metadata.ts";
 import { isPrepared } from "../store/entry.ts";
+import { readPrepared } from "../store/write-intents.ts";
 
 /** Upper bound on the bytes of a stored record's header and padding. */
 export const RECORD_BYTES = 64;

@@ -25,7 +25,7 @@ import {
 import { bucketsIn, contentOf } from "../shared/stored-buckets.ts";
 import { afterTaking, bucketOf, levelAfter, levelOf, PERIODS_MAX, refilled } from "../shared/token-bucket.ts";
 import { isBatched, isKept, isLive, isPrepared } from "../store/entry.ts";
-import { preparedOver } from "./write-intents.ts";
+import { preparedOver } from "../store/write-intents.ts";
 
 /** The effect of a write request: `keep` changes nothing, `write` stores a value, `refuse` is an error. */
 export type Decision =

@@ -6,13 +6,20 @@ import type { Now } from "../state-machine.ts";
 import type { EntryHead } from "../store/store.ts";
 
 /**
- * Resolves write intents: entries that a transaction has prepared for two-phase commit (`write-intents.ts`).
+ * Resolves write intents: entries that a transaction has prepared for two-phase commit (`store/write-intents.ts`).
  */
 export interface PreparedValues {
   /** The keys on this node that are locked by an undecided transaction. */
   unsettled(): readonly string[];
   /** Whether an undecided transaction has locked the stored entry `held`, so `entry` may not replace it. */
   blocks(held: EntryHead | undefined, entry: Pick<Entry, "version" | "origin">, now: Now): boolean;
+  /**
+   * Returns the key's write intent with only the heads of its values, if it is stored in place and undecided.
+   * A decided one is settled now, so that a patch finds its base.
+   *
+   * @param settled A version of the key on another replica, which may show the outcome.
+   */
+  intentInPlace(key: string, now: Now, settled?: Pick<Entry, "version" | "origin">): Entry | undefined;
   /** The entry, with the transaction's outcome applied if this node knows the outcome. */
   seen(entry: Entry): Entry;
   seen(entry: Entry | undefined): Entry | undefined;

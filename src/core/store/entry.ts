@@ -11,7 +11,7 @@ import { freshUntil, isEvictionExempt, isNegativeOrPlaceholder } from "../shared
 export type EntryVersion = Pick<Entry, "version" | "origin">;
 
 /**
- * A special `expiresAt` that marks an entry as a transaction's write intent (`replica/write-intents.ts`). No
+ * A special `expiresAt` that marks an entry as a transaction's write intent (`write-intents.ts`). No
  * real expiry time is this large, because a TTL is at most 2^48 milliseconds.
  */
 export const PREPARED_UNTIL = Number.MAX_SAFE_INTEGER - 1;
@@ -88,7 +88,7 @@ export function isFresh(entry: Pick<Entry, "value" | "expiresAt" | "format">, wa
   return !isExpired({ expiresAt: freshUntil(entry) }, wallMs);
 }
 
-/** Above the steps by which the end of a transaction raises an origin (`replica/write-intents.ts`). */
+/** Above the steps by which the end of a transaction raises an origin (`write-intents.ts`). */
 const INVALIDATED_ORIGIN_STEP = 4;
 
 /**

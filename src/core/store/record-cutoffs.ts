@@ -6,12 +6,10 @@ import { dataVersionOf, isLock } from "../shared/entry-metadata.ts";
 import { isPrepared } from "./entry.ts";
 import { InvalidationTable } from "./invalidation-table.ts";
 import type { RecordTable } from "./record-table.ts";
-import type { StoreListener } from "./store.ts";
+import { readPrepared } from "./write-intents.ts";
 
 export class RecordCutoffs {
   readonly rules = new InvalidationTable();
-  /** The store sets this from its listener. */
-  readPrepared: StoreListener["readPrepared"];
   readonly #table: RecordTable;
 
   constructor(table: RecordTable) {
@@ -25,8 +23,8 @@ export class RecordCutoffs {
     if (isLock(entry)) return isClearedBy(entry, cleared) ? cleared : 0;
     const cutoff = Math.max(cleared, this.rules.versionFor(key, format, value));
     if (cutoff >= dataVersionOf(entry)) return cutoff;
-    const intent = isPrepared(entry) ? this.readPrepared?.(value) : undefined;
-    if (intent === undefined) return 0;
+    if (!isPrepared(entry)) return 0;
+    const intent = readPrepared(value);
     const cutoffs = [intent.before, intent.after]
       .filter((content) => content.value !== undefined)
       .map((content) => this.cutoffOf({ ...content, key, version, expiresAt: 0 }, cleared));
@@ -38,7 +36,7 @@ export class RecordCutoffs {
     const table = this.#table;
     if ((cleared === 0 && !this.rules.mayCover(key)) || table.isTombstone(ref)) return false;
     const expiresAt = table.dueOf(ref);
-    const { format, value } = isPrepared({ expiresAt }) ? table.entryOf(ref, key) : table.valuePrefixOf(ref);
+    const { format, value } = isPrepared({ expiresAt }) ? table.intentOf(ref, key) : table.valuePrefixOf(ref);
     const { version } = table.versionOf(ref);
     return this.cutoffOf({ key, version, format, value, expiresAt }, cleared) > 0;
   }
@@ -53,7 +51,7 @@ export class RecordCutoffs {
       this.rules.maybeHold(key, format, value);
     if (this.covers(ref, key)) return hold(table.valuePrefixOf(ref));
     if (!isPrepared({ expiresAt: table.dueOf(ref) })) return false;
-    const intent = this.readPrepared?.(table.entryOf(ref, key).value);
-    return intent !== undefined && [intent.before, intent.after].map(hold).includes(true);
+    const intent = readPrepared(table.intentOf(ref, key).value);
+    return [intent.before, intent.after].map(hold).includes(true);
   }
 }

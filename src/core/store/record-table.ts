@@ -9,11 +9,24 @@
 
 import { assert } from "../../base/assert.ts";
 import { codeUnitAt } from "../../base/text/code-units.ts";
-import { emptyAtOf, HEADER_BYTES_MAX, headerOf, mayBeCollection } from "../collections/collection-format.ts";
+import {
+  emptyAtOf,
+  HEADER_BYTES_MAX,
+  headerOf,
+  mayBeCollection,
+  NO_PAYLOAD,
+} from "../collections/collection-format.ts";
 import type { Entry } from "../messages/values.ts";
 import { METADATA_FIELDS_BYTES, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { DatabaseCounts } from "./database-counts.ts";
-import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
+import {
+  compareVersions,
+  type EntryVersion,
+  isPrepared,
+  isSameVersion,
+  PREPARED_UNTIL,
+  tombstoneOf,
+} from "./entry.ts";
 import { type KeyBuffer, readKey } from "./key-buffer.ts";
 import { LargestValues } from "./largest-values.ts";
 import { copyValue, type PackedEntry } from "./packed-entry.ts";
@@ -67,7 +80,8 @@ const INLINE_SHARE = 1 / 16;
 
 /** A patch is merged with a last chunk below this share of a segment, to keep the list of chunks short. */
 const TAIL_SHARE = 1 / 64;
-const PATCH_OFFSET_BYTES = 4;
+/** The record of a patched value begins with the lengths of the value before its patches, and of an intent. */
+const LENGTHS_BYTES = 8;
 
 const NO_CHUNKS: readonly number[] = [];
 
@@ -88,7 +102,7 @@ export interface Put {
   readonly dueMs: number;
   /** The address of the key's current record, which this write replaces; 0 for none. */
   readonly replaced: number;
-  /** Bytes to append to the chunks of `replaced`. The entry's value is then only the new outline. */
+  /** Bytes to append to the chunks of `replaced`. The entry's value is then the new outline, or these bytes. */
   readonly patch?: Uint8Array | undefined;
   /** Whether the record takes over the chunks of `replaced`. The entry's value is then only their head. */
   readonly keepsChunks?: boolean;
@@ -201,12 +215,32 @@ export class RecordTable {
     return (words[at]! & LARGE) !== 0 && inlineBytesAt(words, at) > 0;
   }
 
-  /** The size of a stored value without and with its patches. */
-  lengthsOf(ref: number): { readonly baseBytes: number; readonly storedBytes: number } {
+  isIntent(ref: number): boolean {
+    return this.dueOf(ref) === PREPARED_UNTIL;
+  }
+
+  /** The size of a stored value without and with its patches, and of the write intent in place after them. */
+  lengthsOf(ref: number): Readonly<Record<"baseBytes" | "storedBytes" | "intentBytes", number>> {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
-    const storedBytes = (words[at]! & LARGE) !== 0 ? valueLengthAt(words, at) : inlineBytesAt(words, at);
-    return { baseBytes: this.isPatched(ref) ? words[valueAt(words, at)]! : storedBytes, storedBytes };
+    const bytes = (words[at]! & LARGE) !== 0 ? valueLengthAt(words, at) : inlineBytesAt(words, at);
+    if (!this.isPatched(ref)) return { baseBytes: bytes, storedBytes: bytes, intentBytes: 0 };
+    const intentBytes = words[valueAt(words, at) + 1]!;
+    return { baseBytes: words[valueAt(words, at)]!, storedBytes: bytes - intentBytes, intentBytes };
+  }
+
+  /** A copy of the write intent that the record holds. It is partial if it is stored in place. */
+  intentOf(ref: number, key: string): Entry {
+    const { intentBytes } = this.lengthsOf(ref);
+    if (intentBytes === 0) return this.entryOf(ref, key);
+    const { chunks } = this.#chunksOf(ref);
+    const intent = new Uint8Array(intentBytes);
+    for (let end = intentBytes; end > 0; ) {
+      const bytes = this.#bytesOfChunk(chunks.pop()!); // an intent has chunks of its own
+      end -= bytes.length;
+      intent.set(bytes, end);
+    }
+    return this.entryWith(ref, key, intent);
   }
 
   /** Whether the record has chunks, and room for the references and the outline that a patch adds. */
@@ -234,7 +268,7 @@ export class RecordTable {
     return readKey(words, keyAt(words, at), keyBytesAt(words, at));
   }
 
-  /** The entry with a copy of its stored bytes, which include any patches. */
+  /** The entry with a copy of its stored bytes, which include any patches and a write intent in place. */
   entryOf(ref: number, key: string): Entry {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -261,7 +295,7 @@ export class RecordTable {
     const end = start + inlineBytesAt(words, at);
     return {
       format,
-      value: this.log.bytesOf(ref).subarray(isPatched ? start + PATCH_OFFSET_BYTES : start, end),
+      value: this.log.bytesOf(ref).subarray(isPatched ? start + LENGTHS_BYTES : start, end),
     };
   }
 
@@ -311,7 +345,7 @@ export class RecordTable {
   }
 
   #largeSizeOf(ref: number): number {
-    if (!this.isPatched(ref)) return this.lengthsOf(ref).storedBytes;
+    if (!this.isPatched(ref) || this.isIntent(ref)) return this.lengthsOf(ref).storedBytes;
     // The prefix of a patched collection is its outline.
     const outline = this.valuePrefixOf(ref);
     return metadataBytesOf(outline) + headerOf(outline)!.byteLength;
@@ -438,22 +472,28 @@ export class RecordTable {
     return { chunks, inline: undefined, storedBytes: valueLengthAt(words, at) };
   }
 
-  /** Adds the patch to the chunks of the replaced record, and returns the parts of the new record. */
+  /**
+   * Adds the patch to the chunks of the replaced record, in place of any write intent, and returns the parts of
+   * the new record.
+   */
   #appendPatch(put: Put, patch: Uint8Array): ChunkedValue {
     const { chunks } = this.#chunksOf(put.replaced);
+    const { baseBytes, storedBytes, intentBytes } = this.lengthsOf(put.replaced);
+    for (let left = intentBytes; left > 0; this.log.kill(chunks.pop()!))
+      left -= this.#bytesOfChunk(chunks.at(-1)!).length;
+    const isIntent = isPrepared(put.entry);
     const last = this.#bytesOfChunk(chunks.at(-1)!);
     let tail = patch;
-    if (patch.length > 0 && last.length + patch.length <= this.#pool.segmentBytes * TAIL_SHARE) {
+    if (!isIntent && patch.length > 0 && last.length + patch.length <= this.#pool.segmentBytes * TAIL_SHARE) {
       tail = new Uint8Array(last.length + patch.length);
       tail.set(last);
       tail.set(patch, last.length);
       this.log.kill(chunks.pop()!);
     }
-    const { baseBytes, storedBytes } = this.lengthsOf(put.replaced);
-    const outline = put.entry.value!; // a patch comes with an outline
-    const inline = new Uint8Array(PATCH_OFFSET_BYTES + outline.length);
-    new Int32Array(inline.buffer, 0, 1)[0] = baseBytes;
-    inline.set(outline, PATCH_OFFSET_BYTES);
+    const outline = isIntent ? NO_PAYLOAD : put.entry.value!; // a patch comes with an outline
+    const inline = new Uint8Array(LENGTHS_BYTES + outline.length);
+    new Int32Array(inline.buffer, 0, 2).set([baseBytes, isIntent ? patch.length : 0]);
+    inline.set(outline, LENGTHS_BYTES);
     return { chunks: this.#putChunks(put, tail, chunks), inline, storedBytes: storedBytes + patch.length };
   }
 

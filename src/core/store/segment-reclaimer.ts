@@ -248,7 +248,13 @@ export class SegmentReclaimer {
       return;
     }
     if (queue === SMALL) this.#sparedBytes = Math.max(0, this.#sparedBytes - size);
-    if (uses <= usesEvicted || !mayMove) {
+    // A write intent in place stays until its transaction ends.
+    const isKept = this.#recordTable.isIntent(entry);
+    if (isKept && !mayMove) {
+      this.#victim = NONE;
+      return;
+    }
+    if (!isKept && (uses <= usesEvicted || !mayMove)) {
       this.evict(entry);
       return;
     }
@@ -258,7 +264,7 @@ export class SegmentReclaimer {
       queue === SMALL || queue === MAIN ? MAIN : LAST_MAIN,
       undefined,
     );
-    if (isChunk) return;
+    if (isChunk || isKept) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
     if (uses === 1) this.#handlers.onIdle(moved);
   }

@@ -17,7 +17,7 @@
 import type { Hashes } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
-import { compareBytes, headerOf } from "../collections/collection-format.ts";
+import { compareBytes, headerOf, NO_PAYLOAD } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
@@ -281,6 +281,11 @@ export class SegmentStore implements Store {
     return ref === 0 ? undefined : this.#table.headOf(ref, key);
   }
 
+  isChunked(slot: Slot, key: string): boolean {
+    const ref = this.#find(slot, key);
+    return ref !== 0 && this.#table.canAppend(ref, NO_PAYLOAD, NO_PAYLOAD);
+  }
+
   removalOf(slot: Slot, key: string): Removal | undefined {
     const ref = this.#find(slot, key);
     if (ref === 0 || !this.#table.isTombstone(ref)) return undefined;
@@ -333,9 +338,11 @@ export class SegmentStore implements Store {
     this.#journal = journal;
   }
 
-  #merge(slot: Slot, entry: Entry, wallMs: number, options: MergeOptions | undefined): MergeResult {
+  #merge(slot: Slot, given: Entry, wallMs: number, options: MergeOptions | undefined): MergeResult {
     this.#wallMs = wallMs;
-    const held = this.#find(slot, entry.key);
+    const held = this.#find(slot, given.key);
+    const settled = options?.patch && this.#collections.settled(held, given);
+    const entry = settled?.entry ?? given;
     const { hash } = this.#key;
     this.#foundSlot = NO_SLOT;
     if (held === 0) {
@@ -350,7 +357,7 @@ export class SegmentStore implements Store {
       if (order === 0 && !this.#mayBeOldInvalidation(entry, held)) return STORED;
       if (order < 0) return { status: "newer", heldVersion: heldVersion.version };
     }
-    const patch = options?.patch;
+    const patch = settled === undefined ? options?.patch : settled.patch;
     if (patch === undefined) this.#collections.forget(entry.key);
     const isExpiredNow = isExpired(entry, wallMs);
     if (entry.value === undefined || isExpiredNow || this.#isInvalidated(slot, entry)) {
@@ -381,7 +388,6 @@ export class SegmentStore implements Store {
 
   listen(listener: StoreListener): void {
     this.#listener = listener;
-    this.#cutoffs.readPrepared = listener.readPrepared;
   }
 
   hashOf(key: string): number {
@@ -666,8 +672,9 @@ export class SegmentStore implements Store {
   }
 
   #holdsUnevictable(ref: number): boolean {
-    const queue = ref === 0 ? undefined : this.#log.queueOf(ref);
-    return queue === PINNED || queue === LOCKS || queue === TRANSACTIONS;
+    if (ref === 0) return false;
+    const queue = this.#log.queueOf(ref);
+    return queue === PINNED || queue === LOCKS || queue === TRANSACTIONS || this.#table.isIntent(ref);
   }
 
   /** Makes room for a value that is unevictable or replaces such a one, by `unevictable-budget.ts`. */
@@ -698,8 +705,28 @@ export class SegmentStore implements Store {
     return true;
   }
 
+  /** Stores a partial write intent. A large value stays in place, and in its queue, where it is not evicted. */
+  #storeIntent({ slot, hash, entry }: Arrival, { base }: Patch): MergeResult {
+    const [table, key] = [this.#table, this.#key];
+    const intent = entry.value!; // a tombstone does not get here
+    if (!this.#memory.makeRoom(intent.length)) return FULL;
+    // Freeing memory may have moved or evicted the key's record.
+    const held = table.find(slot, hash, key);
+    if (!this.#collections.maybePrepare(held, entry, base)) return this.#lacksBase(held);
+    if (!table.canAppend(held, NO_PAYLOAD, intent))
+      return this.#storeValue({ slot, hash, entry: this.#collections.filled(held, entry), held });
+    const [queue, uses] = [this.#log.queueOf(held), usesAt(this.#log.wordsOf(held), this.#log.wordOf(held))];
+    table.put({ slot, hash, key, entry, queue, uses, dueMs: entry.expiresAt, replaced: held, patch: intent });
+    return STORED;
+  }
+
+  #lacksBase(held: number): MergeResult {
+    return { status: "newer", heldVersion: held === 0 ? 0 : this.#table.versionOf(held).version };
+  }
+
   #storePatch(arrival: Arrival, patch: Patch): MergeResult {
     const { slot, hash, entry } = arrival;
+    if (isPrepared(entry)) return this.#storeIntent(arrival, patch);
     const isTouch = isValueHead(entry);
     const hasRoomForRecord = isTouch && this.#memory.makeRoom(0);
     // Freeing memory may have moved or evicted the key's record.
@@ -711,8 +738,7 @@ export class SegmentStore implements Store {
       if (whole !== undefined) return this.#storeValue({ slot, hash, entry: whole, held });
     }
     const open = this.#collections.patched(held, entry, patch);
-    if (open === undefined)
-      return { status: "newer", heldVersion: held === 0 ? 0 : this.#table.versionOf(held).version };
+    if (open === undefined) return this.#lacksBase(held);
     const key = this.#key;
     const hasRoom = this.#memory.makeRoom(patch.bytes.length);
     // Freeing memory may have moved or evicted the key's record.

@@ -56,7 +56,10 @@ export interface MergeOptions {
   readonly patch?: Patch;
 }
 
-/** The change from one version of a collection to the next (`collections/collection-patch.ts`). */
+/**
+ * The change from one version of a collection to the next (`collections/collection-patch.ts`). A write intent
+ * in place and its outcome have no bytes here, because the intent contains them (`write-intents.ts`).
+ */
 export interface Patch {
   readonly base: EntryVersion;
   readonly bytes: Uint8Array;
@@ -98,8 +101,6 @@ export interface StoreListener {
   used(slot: Slot, hash: number): void;
   /** An entry in the main S3-FIFO queue has a use count of 0, so it will be evicted unless it is read. */
   idle(slot: Slot, hash: number): void;
-  /** Decodes a write intent, so that the store can check its values against invalidations. */
-  readPrepared?(intent: Entry["value"]): Record<"before" | "after", Pick<Entry, "format" | "value">>;
 }
 
 /** The outcome of {@link Store.merge}. */
@@ -259,6 +260,9 @@ export interface Store {
   openCollection(slot: Slot, key: string): OpenCollection | undefined;
   /** Like {@link Store.peek}, without the value. */
   head(slot: Slot, key: string): EntryHead | undefined;
+
+  /** Whether the key's value is so large that a write intent over it can be stored in place. */
+  isChunked(slot: Slot, key: string): boolean;
   /** Why and when the key became a tombstone; `undefined` if it is none. */
   removalOf(slot: Slot, key: string): Removal | undefined;
   /** The key's unexpired, possibly stale value; never a tombstone. Counts as a use for eviction. */

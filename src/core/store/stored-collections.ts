@@ -3,10 +3,13 @@
 // In the log, a large collection is an encoded version followed by the patches since then. It is rewritten
 // whole once a fifth of it is patches or removed members, so rewriting costs a constant amount per patch. The
 // collections used last are also kept decoded. That copy is only a cache: the log alone holds the truth.
+//
+// A write intent in place follows the value and its patches (`write-intents.ts`). Its outcome replaces it by
+// one more patch. Meanwhile the decoded copy is the old value.
 
 import { assert } from "../../base/assert.ts";
 import { Collection } from "../collections/collection.ts";
-import { compareBytes, headerBytes, headerOf } from "../collections/collection-format.ts";
+import { compareBytes, headerBytes, headerOf, NO_PAYLOAD } from "../collections/collection-format.ts";
 import { applyPatch } from "../collections/collection-patch.ts";
 import {
   behindMetadata,
@@ -14,13 +17,14 @@ import {
   outlineOf,
   wholeValueOf,
 } from "../collections/open-collection.ts";
-import { packSelected, parseSelection } from "../collections/selection.ts";
+import { packSelected, parseSelection, WHOLE_BYTES_MAX, WHOLE_IF_SMALL } from "../collections/selection.ts";
 import type { Entry } from "../messages/values.ts";
 import { bareValue, hasLongHeader, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { type EntryVersion, isPrepared, isSameVersion } from "./entry.ts";
 import type { RecordTable } from "./record-table.ts";
 import type { Patch } from "./store.ts";
 import { selectsHead, valueHeadOf } from "./value-head.ts";
+import { isPartialIntent, outcomeBetween, readPrepared, repacked, settledEntry } from "./write-intents.ts";
 
 /** A collection below this share of a segment (1 KiB by default) is cheaper to read and send whole. */
 const SMALL_SHARE = 1 / 256;
@@ -55,6 +59,8 @@ export class StoredCollections {
   /** A copy of the record's entry. With `select`, a value that is not small yields only that part. */
   entryOf(ref: number, key: string, select?: Uint8Array): Entry {
     const table = this.#table;
+    if (table.isPatched(ref) && table.isIntent(ref))
+      return this.filled(ref, table.intentOf(ref, key), select);
     const part = select && this.#select(ref, key, select);
     if (part !== undefined) return table.entryWith(ref, key, part);
     if (!table.isPatched(ref)) return table.entryOf(ref, key);
@@ -63,13 +69,71 @@ export class StoredCollections {
     return table.entryWith(ref, key, wholeValueOf(open));
   }
 
+  /** Fills a partial write intent from the record's value: wholly, or with the parts that `select` asks for. */
+  filled(ref: number, intent: Entry, select?: Uint8Array): Entry {
+    const { before, after, patch } = readPrepared(intent.value);
+    const header = headerOf(before);
+    if (selectsHead(select) || (header !== undefined && selectsOutline(select, header.byteLength)))
+      return { ...intent, value: repacked(intent.value, { patch: undefined }) };
+    const open = header && this.#opened(ref, intent.key);
+    const part = open && select?.length !== WHOLE_IF_SMALL.length ? select : undefined;
+    const bytesOf = (each: OpenCollection): Uint8Array | undefined =>
+      part === undefined ? wholeValueOf(each) : selectedOf(each, part);
+    const value = repacked(intent.value, {
+      before: { ...before, value: open === undefined ? this.#storedValueOf(ref, intent.key) : bytesOf(open) },
+      after: open && patch ? { ...after, value: whilePatched(open, patch, bytesOf) } : after,
+      form: part && "partial",
+      patch: undefined,
+    });
+    return { ...intent, value };
+  }
+
+  /** Whether the partial write intent fits the record, which is then about to hold it. */
+  maybePrepare(ref: number, intent: Entry, base: EntryVersion): boolean {
+    const table = this.#table;
+    if (ref === 0 || table.isTombstone(ref) || table.isIntent(ref) || !isPartialIntent(intent)) return false;
+    if (!isSameVersion(table.versionOf(ref), base)) return false;
+    const { after, patch } = readPrepared(intent.value);
+    const open = patch === undefined ? this.#cached(ref, intent.key) : this.#opened(ref, intent.key);
+    // Nobody could refuse the patch once the transaction has committed.
+    const outline = open && patch && whilePatched(open, patch, outlineOf);
+    if (patch !== undefined && (!outline || !after.value || compareBytes(outline, after.value) !== 0))
+      return false;
+    if (open !== undefined) this.keep(intent.key, intent, open);
+    return true;
+  }
+
+  /**
+   * If `outcome` is the version that ends the record's write intent, returns what to store: the entry, and the
+   * patch if its value is an outline.
+   */
+  settled(ref: number, outcome: Entry): { readonly entry: Entry; readonly patch?: Patch } | undefined {
+    const table = this.#table;
+    const result =
+      ref !== 0 && table.isIntent(ref) ? outcomeBetween(table.versionOf(ref), outcome) : undefined;
+    if (result === undefined) return undefined;
+    const intent = table.intentOf(ref, outcome.key);
+    const { before, after, patch } = readPrepared(intent.value);
+    const entry = settledEntry(intent, result);
+    const keepsOld = result === "aborted" || (result === "committed" && after === before);
+    if (!keepsOld || !isPartialIntent(intent))
+      return result === "committed" && patch ? { entry, patch: { base: intent, bytes: patch } } : { entry };
+    const open = headerOf(before) && this.#opened(ref, entry.key);
+    if (open === undefined) return { entry: { ...entry, value: this.#storedValueOf(ref, entry.key) } };
+    return { entry: { ...entry, value: outlineOf(open) }, patch: { base: intent, bytes: NO_PAYLOAD } };
+  }
+
   get displacedBytesTotal(): number {
     return this.#displacedBytesTotal;
   }
 
   /** The record's decoded collection; `undefined` if it is small or the record holds none. */
   open(ref: number, key: string): OpenCollection | undefined {
-    const open = this.#cached(ref, key) ?? (this.#outlineOf(ref, key) && this.#decode(ref, key));
+    return this.#outlineOf(ref, key) && this.#opened(ref, key);
+  }
+
+  #opened(ref: number, key: string): OpenCollection | undefined {
+    const open = this.#cached(ref, key) ?? this.#decode(ref, key);
     if (open !== undefined) this.keep(key, this.#table.versionOf(ref), open);
     return open;
   }
@@ -127,15 +191,18 @@ export class StoredCollections {
   }
 
   #select(ref: number, key: string, select: Uint8Array): Uint8Array | undefined {
-    if (select.length === 0) return this.#outlineOf(ref, key);
     if (selectsHead(select)) return this.#outlineOf(ref, key) ?? this.#headOf(ref, key);
+    if (select.length <= WHOLE_IF_SMALL.length)
+      return selectsOutline(select, this.#table.headOf(ref, key).size ?? 0)
+        ? this.#outlineOf(ref, key)
+        : undefined;
     const open = this.open(ref, key);
-    if (open === undefined) return undefined;
-    const parsed = parseSelection(open.collection.kind, select);
-    // The outline is enough to tell a reader that it has asked for the wrong kind.
-    return parsed === undefined
-      ? outlineOf(open)
-      : behindMetadata(open, packSelected(open.collection, ...parsed));
+    return open && selectedOf(open, select);
+  }
+
+  /** A copy of a value that has no patches, without a write intent in place. */
+  #storedValueOf(ref: number, key: string): Uint8Array | undefined {
+    return this.#table.entryOf(ref, key).value?.subarray(0, this.#table.lengthsOf(ref).storedBytes);
   }
 
   /** A copy of the outline; `undefined` if the collection is small or the record holds none. */
@@ -165,14 +232,38 @@ export class StoredCollections {
   #decode(ref: number, key: string): OpenCollection | undefined {
     const entry = this.#table.entryOf(ref, key);
     const { format, value: stored } = entry;
-    if (stored === undefined || isPrepared(entry)) return undefined;
-    const { baseBytes } = this.#table.lengthsOf(ref);
+    const { baseBytes, storedBytes, intentBytes } = this.#table.lengthsOf(ref);
+    if (stored === undefined || (isPrepared(entry) && intentBytes === 0)) return undefined;
     // A small value shares its buffer with others, which the cache must not keep alive.
     const value =
       stored.buffer.byteLength > stored.length ? stored.slice(0, baseBytes) : stored.subarray(0, baseBytes);
     const collection = Collection.open(bareValue({ format, value }));
     if (collection === undefined) return undefined;
-    assert(applyPatch(collection, stored.subarray(baseBytes)), "stored patches to be valid");
+    assert(applyPatch(collection, stored.subarray(baseBytes, storedBytes)), "stored patches to be valid");
     return { placeholder: outlineOf({ placeholder: value, collection }), collection };
   }
+}
+
+function selectsOutline(select: Uint8Array | undefined, size: number): boolean {
+  return select?.length === 0 || (select?.length === WHOLE_IF_SMALL.length && size > WHOLE_BYTES_MAX);
+}
+
+function selectedOf(open: OpenCollection, select: Uint8Array): Uint8Array {
+  const parsed = parseSelection(open.collection.kind, select);
+  // The outline is enough to tell a reader that it has asked for the wrong kind.
+  return parsed === undefined
+    ? outlineOf(open)
+    : behindMetadata(open, packSelected(open.collection, ...parsed));
+}
+
+/** Calls `read` on the collection as the patch would leave it; `undefined` if the patch is invalid. */
+function whilePatched<T>(
+  open: OpenCollection,
+  patch: Uint8Array,
+  read: (open: OpenCollection) => T,
+): T | undefined {
+  open.collection.begin();
+  const result = applyPatch(open.collection, patch) && open.collection.size > 0 ? read(open) : undefined;
+  open.collection.rollback();
+  return result;
 }

@@ -9,6 +9,7 @@
 import { compareBytes, headerOf } from "../collections/collection-format.ts";
 import type { Content } from "../messages/values.ts";
 import { hasLongHeader, metadataBytesOf } from "../shared/entry-metadata.ts";
+import { isPartialIntent } from "./write-intents.ts";
 
 /** The selection that returns a collection's outline, or the head of another large value. */
 export const HEAD: Uint8Array = Uint8Array.of(0);
@@ -43,6 +44,6 @@ export function isValueHead(content: Value): boolean {
 }
 
 /** Whether the result of a read with a selection may be less than the stored value. */
-export function mayBePartial(content: Value): boolean {
-  return isValueHead(content) || headerOf(content) !== undefined;
+export function mayBePartial(content: Content): boolean {
+  return isValueHead(content) || headerOf(content) !== undefined || isPartialIntent(content);
 }

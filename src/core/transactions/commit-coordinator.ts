@@ -21,8 +21,8 @@ import { invariant } from "../../base/invariants.ts";
 import { BEGUN_BEFORE_START } from "../messages/special-values.ts";
 import type { TransactionItem } from "../messages/values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
-import { prepareChange, type TransactionOutcome } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
+import { prepareChange, type TransactionOutcome } from "../store/write-intents.ts";
 import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
 import {
   ABORT_UNREACHABLE_MS,

@@ -18,7 +18,7 @@
 // 5. If a newer write has reached other replicas, Paxos cannot finish it past the prepared value, and the
 //    transaction may be waiting for that very round. The proposer therefore aborts the transaction.
 //
-// Each replica commits or rolls back its own copy, as `replica/write-intents.ts` describes.
+// Each replica commits or rolls back its own copy, as `store/write-intents.ts` describes.
 //
 // Snapshots include prepared values and records, so a restart of all nodes only interrupts a transaction: its
 // record gives the outcome, and without a record it is aborted.
@@ -29,22 +29,26 @@ import { invariant } from "../../base/invariants.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import { NO_PAYLOAD } from "../collections/collection-format.ts";
 import { FOLLOWED_MAX, SETTLED_KEYS_MAX } from "../messages/limits.ts";
 import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
 import { type Change, type Entry, VALUE_FORMAT, type WriteMode } from "../messages/values.ts";
 import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { IntentRead, PreparedValues } from "../replica/write-intent-resolver.ts";
+import type { Now } from "../state-machine.ts";
+import { type EntryVersion, invalidatedEntryOf, isPrepared, isRecordKey } from "../store/entry.ts";
+import type { EntryHead, Store } from "../store/store.ts";
+import { HEAD } from "../store/value-head.ts";
 import {
+  isPartialIntent,
   isSettledFrom,
+  outcomeBetween,
   type Prepared,
   readPrepared,
   settledEntry,
   type TransactionOutcome,
-} from "../replica/write-intents.ts";
-import type { Now } from "../state-machine.ts";
-import { invalidatedEntryOf, isPrepared, isRecordKey } from "../store/entry.ts";
-import type { EntryHead, Store } from "../store/store.ts";
+} from "../store/write-intents.ts";
 import { judgeIntent } from "./judge-intent.ts";
 import { lifetimeOf } from "./record-lifetime.ts";
 
@@ -160,8 +164,8 @@ export class CommitParticipant implements PreparedValues {
   /** Tracks the undecided transactions of keys from a snapshot or another replica. Empties `keys`. */
   resume(keys: Set<string>, now: Now): void {
     for (const key of keys) {
-      const entry = this.#parts.store.peek(slotOfKey(key), key);
-      if (entry !== undefined && isPrepared(entry)) this.prepared(entry, now);
+      const intent = this.#intentOf(key);
+      if (intent !== undefined) this.prepared(intent, now);
     }
     keys.clear();
   }
@@ -172,10 +176,28 @@ export class CommitParticipant implements PreparedValues {
    */
   blocks(held: EntryHead | undefined, entry: Pick<Entry, "version" | "origin">, now: Now): boolean {
     if (held === undefined || !isPrepared(held) || isSettledFrom(entry, held)) return false;
-    const whole = this.#parts.store.peek(slotOfKey(held.key), held.key);
-    if (whole?.value === undefined || !isPrepared(whole)) return false;
-    this.prepared(whole, now);
-    return this.#outcomes.get(readPrepared(whole.value).record) === undefined;
+    const intent = this.#intentOf(held.key);
+    if (intent === undefined) return false;
+    this.prepared(intent, now);
+    return this.#outcomes.get(readPrepared(intent.value).record) === undefined;
+  }
+
+  intentInPlace(key: string, now: Now, settled?: EntryVersion): Entry | undefined {
+    const intent = this.#intentOf(key);
+    if (intent === undefined || !isPartialIntent(intent)) return undefined;
+    const { record } = readPrepared(intent.value);
+    const outcome = (settled && outcomeBetween(intent, settled)) ?? this.#outcomes.get(record);
+    if (outcome === undefined) return intent;
+    this.#settle(record, outcome, key, now);
+    return undefined;
+  }
+
+  /** The key's write intent, which is partial if it is stored in place. */
+  #intentOf(key: string): Entry | undefined {
+    const { store } = this.#parts;
+    const slot = slotOfKey(key);
+    const head = store.head(slot, key);
+    return head !== undefined && isPrepared(head) ? store.peek(slot, key, HEAD) : undefined;
   }
 
   seen(entry: Entry): Entry;
@@ -341,17 +363,15 @@ export class CommitParticipant implements PreparedValues {
 
   #settle(record: string, outcome: TransactionOutcome, key: string, now: Now): void {
     const { store, onSettled } = this.#parts;
-    const slot = slotOfKey(key);
-    const head = store.head(slot, key);
-    if (head === undefined || !isPrepared(head)) return;
-    const entry = store.peek(slot, key);
-    if (entry?.value === undefined || readPrepared(entry.value).record !== record) return;
+    const entry = this.#intentOf(key);
+    if (entry === undefined || readPrepared(entry.value).record !== record) return;
     const settled = settledEntry(entry, outcome);
     invariant(
       isSettledFrom(settled, entry),
       "an outcome to be newer than its intent, under the same version",
     );
-    store.merge(slot, settled, now.wallMs);
+    const options = isPartialIntent(entry) ? { patch: { base: entry, bytes: NO_PAYLOAD } } : undefined;
+    store.merge(slotOfKey(key), settled, now.wallMs, options);
     onSettled(settled, now);
   }
 

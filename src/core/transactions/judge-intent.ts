@@ -1,7 +1,7 @@
 // What a replica (`commit-participant.ts`) makes of a write intent after it has looked up the transaction's
 // record, as one pure table.
 
-import type { TransactionOutcome } from "../replica/write-intents.ts";
+import type { TransactionOutcome } from "../store/write-intents.ts";
 
 export interface IntentFindings {
   /** `undefined` if there is no record, and "unknown" if it could not be read. */

@@ -6,7 +6,7 @@
 //
 // Rejected alternative: deleting each record once all replicas have settled, which takes two more rounds.
 
-import { recordKeyOf } from "../replica/write-intents.ts";
+import { recordKeyOf } from "../store/write-intents.ts";
 
 export interface RecordLifetime {
   /** The TTL of the record. */

@@ -37,6 +37,12 @@ export interface CollectionLimits {
   readonly editMembersMax?: number;
 }
 
+/** For a transaction's view. The limits are checked when its result is stored. */
+export const NO_LIMITS: CollectionLimits = {
+  bytesMax: Number.POSITIVE_INFINITY,
+  membersMax: Number.POSITIVE_INFINITY,
+};
+
 export const KIND_NAMES: Readonly<Record<CollectionKind, string>> = {
   hash: "hash",
   set: "set",

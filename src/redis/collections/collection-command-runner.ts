@@ -1,10 +1,12 @@
 // Shared code of the collection commands: reads a command's keys, decodes their collections,
-// and writes back those that the command changed. A command runs in one of four ways:
+// and writes back those that the command changed. A command runs in one of three ways:
 // 1. A read-only command on one key reads only the members that it selects.
 // 2. A simple change, such as HSET, is sent in one request to the node that coordinates the key's writes.
-// 3. Another change to a few members of a large collection reads and writes only those (`partial-write.ts`).
-// 4. Any other command runs as a transaction, as if inside MULTI. A change to a key that is longer than 1,024
+// 3. Any other command runs as a transaction, as if inside MULTI. A change to a key that is longer than 1,024
 //    bytes always runs this way.
+//
+// In a transaction, a change to a large collection runs on its `part`, or is applied as its `native` edit.
+// Only a command that has neither needs the whole collection.
 
 import { Collection } from "../../core/collections/collection.ts";
 import {
@@ -14,6 +16,7 @@ import {
   type MemberRecord,
   packRecords,
 } from "../../core/collections/collection-format.ts";
+import { revisionOfPart } from "../../core/collections/revision.ts";
 import {
   OUTLINE,
   packSelection,
@@ -27,9 +30,10 @@ import { EVICTED_LAST_HEADER } from "../../core/shared/entry-metadata.ts";
 import { applyEdit, type CollectionLimits, excessOf } from "../../core/write/collection-edits.ts";
 import { type Call, callAll, forAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
+import type { ViewedEntry } from "../keyspace/collection-drafts.ts";
 import { evictedLast } from "../keyspace/evicted-last.ts";
 import { failureOf } from "../keyspace/fan-out.ts";
-import type { Got, Waiter } from "../keyspace/keyspace.ts";
+import type { Answer, Waiter, Wanted } from "../keyspace/keyspace.ts";
 import type { Attributed } from "../keyspace/stored-content.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, limitError, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
@@ -49,10 +53,12 @@ export interface Part {
 }
 
 export interface CollectionCommand {
-  /** Given only these members of its one key, `run` has the same result; `undefined` if it needs all. */
-  part?(call: Call, wallMs: number): Part | undefined;
+  /** Given only these members of the key, `run` has the same result; `undefined` if it needs all. */
+  part?(call: Call, wallMs: number, key: string): Part | undefined;
   /** Converts the command to one write request on its first key; `undefined` if its options prevent that. */
   native?(call: Call, wallMs: number): NativeEdit | undefined;
+  /** The command to which it is equal if its key exists. */
+  readonly ifExisting?: CollectionCommand;
   /** Runs the command. If it throws a `CommandError`, its changes are undone. */
   run(call: Call, keys: CommandKeys): Reply;
 }
@@ -68,6 +74,9 @@ export interface ReadCommand {
 
 export type CollectionCommands = Readonly<Record<string, CollectionCommand | ReadCommand>>;
 
+/** A key's entry. With `selected`, the command has only those members, which `part` has selected. */
+type Loaded = ViewedEntry & { readonly wanted?: Part | undefined };
+
 /** Lets a command load and save the collections under its keys. A key is identified by argument index. */
 export class CommandKeys {
   /** The writes that the command has made, by key. */
@@ -75,10 +84,10 @@ export class CommandKeys {
   readonly limits: CollectionLimits;
   readonly wallMs: number;
   readonly #call: Call;
-  readonly #entries: ReadonlyMap<string, Got>;
+  readonly #entries: ReadonlyMap<string, Loaded>;
   readonly #opened = new Map<string, Collection>();
 
-  constructor(call: Call, entries: ReadonlyMap<string, Got>, { services }: Parameters<KeyHandler>[1]) {
+  constructor(call: Call, entries: ReadonlyMap<string, Loaded>, { services }: Parameters<KeyHandler>[1]) {
     this.#call = call;
     this.#entries = entries;
     this.limits = {
@@ -105,6 +114,11 @@ export class CommandKeys {
     return collection;
   }
 
+  /** Whether the key exists. The collection that `open` returns may be only a part of it. */
+  exists(index: number): boolean {
+    return this.#entries.get(this.#call.key(index))!.found;
+  }
+
   /** Keeps or undoes the command's changes. Later commands of the transaction use the same collections. */
   end(how: "commit" | "rollback"): void {
     for (const collection of this.#opened.values()) collection[how]();
@@ -118,8 +132,7 @@ export class CommandKeys {
 
   /** Overwrites the key, whatever it holds, and removes its expiry. Returns the number of members. */
   replace(index: number, collection: Collection): number {
-    if (collection.size > 0 || this.#entries.get(this.#call.key(index))!.found)
-      this.#write(index, collection, 0);
+    if (collection.size > 0 || this.exists(index)) this.#write(index, collection, 0);
     return collection.size;
   }
 
@@ -127,9 +140,17 @@ export class CommandKeys {
     const excess = excessOf(collection, this.limits);
     if (excess !== undefined) throw limitError(`ERR ${excess.message}`);
     const key = this.#call.key(index);
+    const entry = this.#entries.get(key)!; // all key arguments were read
+    if (entry.selected !== undefined) {
+      const isFromEnd = entry.wanted?.selection.isReverse === true;
+      this.writes.set(
+        key,
+        revisionOfPart({ before: entry.selected.found, after: collection, isFromEnd }, entry),
+      );
+      return;
+    }
     const value = this.#call.keyspace.drafts?.save(key, collection) ?? collection.encode().value;
     const format = VALUE_FORMAT.msgpack;
-    const entry = this.#entries.get(key)!; // all key arguments were read
     const attributes = entry.found || collection.kind === "hash" ? entry.attributes : evictedLast(key);
     this.writes.set(key, {
       type: "put",
@@ -143,7 +164,9 @@ export class CommandKeys {
   }
 }
 
-function decode({ keyspace: { drafts } }: Call, key: string, entry: Got): Collection | undefined {
+function decode({ keyspace: { drafts } }: Call, key: string, entry: ViewedEntry): Collection | undefined {
+  const found = entry.selected?.found;
+  if (found !== undefined) return Collection.open(found.encode()) ?? Collection.empty(found.kind);
   return drafts === undefined ? Collection.open(entry) : drafts.open(key, entry);
 }
 
@@ -152,22 +175,54 @@ export function keyHandlerOf(command: CollectionCommand | ReadCommand): KeyHandl
   if ("query" in command) return readHandlerOf(command);
   return (call, context) => {
     const names = [...new Set(keyIndexes(call.spec, call.request).map((index) => call.key(index)))];
-    const entries = new Map<string, Got>();
-    // A transaction's view returns bytes that stay valid, so keep `forAll` from copying them.
-    const read = (key: string, waiter: Waiter): void =>
-      call.keyspace.get(key, OUTLINE, {
-        settle(answer) {
-          if (answer.kind === "got") entries.set(key, answer);
-          waiter.settle(answer.kind === "got" ? NOT_FOUND : answer);
-        },
-      });
-    forAll(call, names, read, (answers) => {
-      const failure = failureOf(answers);
-      if (failure === undefined) runAndWrite(command, call, new CommandKeys(call, entries, context));
-      else call.done(errorOf(failure, isWrite(call.spec)));
-    });
+    const entries = new Map<string, Loaded>();
+    const read = (key: string, waiter: Waiter, want: Wanted = OUTLINE, wanted?: Part): void => {
+      // A transaction's view returns bytes that stay valid, so keep `forAll` from copying them.
+      const settle = (answer: Answer): void => {
+        const isPartial = answer.kind === "got" && call.keyspace.drafts?.partOf(key, answer) !== undefined;
+        if (isPartial && want === OUTLINE) {
+          runOnPart(key, waiter);
+          return;
+        }
+        if (answer.kind === "got") entries.set(key, wanted ? { ...answer, wanted } : answer);
+        waiter.settle(answer.kind === "got" ? NOT_FOUND : answer);
+      };
+      call.keyspace.get(key, want, { settle });
+    };
+    const runOnPart = (key: string, waiter: Waiter): void => {
+      const need = needOf(command, call, { key, wallMs: context.services.wallMs() });
+      if (need === undefined) read(key, waiter, "entry");
+      else if ("edit" in need) call.write(key, need.edit, (outcome) => need.reply(Number(outcome)));
+      else read(key, waiter, packSelection(need.kind, need.selection, 0), need);
+    };
+    forAll(
+      call,
+      names,
+      (key, waiter) => read(key, waiter),
+      (answers) => {
+        const failure = failureOf(answers);
+        if (failure === undefined) runAndWrite(command, call, new CommandKeys(call, entries, context));
+        else call.done(errorOf(failure, isWrite(call.spec)));
+      },
+    );
     return undefined;
   };
+}
+
+/** What a command needs of a large collection; `undefined` for all of it. */
+export function needOf(
+  command: CollectionCommand,
+  call: Call,
+  { key, wallMs }: { readonly key: string; readonly wallMs: number },
+): Part | NativeEdit | undefined {
+  const { part, native } = command.ifExisting ?? command;
+  try {
+    return part === undefined ? native?.(call, wallMs) : part(call, wallMs, key);
+  } catch (error) {
+    // The arguments are invalid. `run` says so, unless another error comes first.
+    if (error instanceof CommandError) return undefined;
+    throw error;
+  }
 }
 
 function readHandlerOf({ kind, query }: ReadCommand): KeyHandler {
@@ -178,8 +233,8 @@ function readHandlerOf({ kind, query }: ReadCommand): KeyHandler {
     const packed = packSelection(kind, selection, wallMs);
     const isSendable =
       packed.length <= services.valueBytesMax && selection.operands.length < COLLECTION_MEMBERS_MAX;
-    return call.get(key, isSendable ? packed : "entry", (entry) => {
-      const selected = parseSelected(entry);
+    return call.get(key, isSendable ? packed : "entry", (entry: ViewedEntry) => {
+      const selected = entry.selected ?? parseSelected(entry);
       const collection = selected?.found ?? (entry.found ? decode(call, key, entry) : Collection.empty(kind));
       if (collection?.kind !== kind) throw new CommandError(WRONG_TYPE);
       return reply(selected ?? select(collection, selection, wallMs), wallMs);

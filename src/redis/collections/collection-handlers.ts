@@ -1,6 +1,5 @@
 // The handlers of the collection commands for client connections. Each runs its command as a
-// plain read, as one write request, as a partial write, or as a transaction (see
-// `collection-command-runner.ts`).
+// plain read, as one write request, or as a transaction (see `collection-command-runner.ts`).
 
 import type { Failure } from "../../core/messages/replies.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
@@ -14,7 +13,6 @@ import { errorOf } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
 import { type CollectionCommand, keyHandlerOf, type ReadCommand } from "./collection-command-runner.ts";
-import { writePart } from "./partial-write.ts";
 import { checkSourceSizes, checksSourceSizes } from "./source-size-limit.ts";
 
 /** A longer command runs as a transaction, so that applying it does not use up the time of a Paxos round. */
@@ -42,8 +40,7 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
       if (answer.kind === "written") return native.reply(Number(answer.outcome));
       if (answer.kind === "failed" && !needsTransaction(answer)) return errorOf(answer, true);
     }
-    const writeWhole = (): Promise<Reply> => runAsTransaction(onKeyspace, call, context);
-    return writePart({ command, writeWhole }, call, context);
+    return runAsTransaction(onKeyspace, call, context);
   };
   const run: Handler = (call, context) =>
     call.keyspace.isPrivateView ? onKeyspace(call, context) : write(call, context);

@@ -42,7 +42,7 @@ function pushCommand(operation: "pushFirst" | "pushLast"): CollectionCommand {
 }
 
 function ifPresent(command: CollectionCommand): CollectionCommand {
-  return { run: (call, keys) => (keys.open(1, "list").size === 0 ? 0 : command.run(call, keys)) };
+  return { ifExisting: command, run: (call, keys) => (keys.exists(1) ? command.run(call, keys) : 0) };
 }
 
 function pop(list: Collection, end: End, count: number): Reply[] {
@@ -74,10 +74,20 @@ function endAt(call: Call, index: number): End {
   return word;
 }
 
-/** LMOVE, and RPOPLPUSH, which names no ends. */
+/** The ends of LMOVE, and of RPOPLPUSH, which names none. */
+function endsOf(call: Call): readonly [from: End, to: End] {
+  return call.count === 3 ? ["right", "left"] : [endAt(call, 3), endAt(call, 4)];
+}
+
 const lmove: CollectionCommand = {
+  part(call, _wallMs, key) {
+    const end = endsOf(call)[key === call.key(1) ? 0 : 1];
+    return call.key(1) === call.key(2)
+      ? undefined
+      : { kind: "list", selection: byRanks(0, 0, end === "right") };
+  },
   run(call, keys) {
-    const [from, to] = call.count === 3 ? (["right", "left"] as const) : [endAt(call, 3), endAt(call, 4)];
+    const [from, to] = endsOf(call);
     const source = keys.open(1, "list");
     if (source.size === 0) return null;
     const target = keys.open(2, "list");

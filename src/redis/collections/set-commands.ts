@@ -16,6 +16,7 @@ import {
   countAt,
   lookUpAll,
   memberAt,
+  namedPart,
   popCountOf,
   randomCommand,
   readingAll,
@@ -50,10 +51,11 @@ const spop: CollectionCommand = {
 };
 
 const smove: CollectionCommand = {
+  part: ({ args }) => namedPart("set", [args[3]!]),
   run(call, keys) {
     const member = call.args[3]!;
     const source = keys.open(1, "set");
-    if (source.size === 0) return 0;
+    if (!keys.exists(1)) return 0;
     const target = keys.open(2, "set");
     if (source === target) return Number(source.rankOf(member) >= 0);
     if (!source.remove(member)) return 0;

@@ -3,7 +3,7 @@
 
 import type { Collection } from "../../core/collections/collection.ts";
 import { type MemberRecord, NO_PAYLOAD, scorePayload } from "../../core/collections/collection-format.ts";
-import { byMembers, ranksBetween } from "../../core/collections/selection.ts";
+import { byRankOf, ranksBetween } from "../../core/collections/selection.ts";
 import type { CollectionEdit } from "../../core/messages/values.ts";
 import type { Call } from "../calls/command-call.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../protocol/errors.ts";
@@ -119,7 +119,7 @@ function rankCommand(isReverse: boolean): ReadCommand {
       const withScore = call.count === 4;
       if (withScore && call.option(3) !== "withscore") throw new CommandError(SYNTAX_ERROR);
       return [
-        byMembers([call.args[2]!]),
+        byRankOf(call.args[2]!),
         ({ found, size, position }) => {
           if (position < 0) return withScore ? NULL_ARRAY : null;
           const rank = isReverse ? size - 1 - position : position;

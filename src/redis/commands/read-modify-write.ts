@@ -4,6 +4,7 @@
 // Building each command into the node's state machine would save one read, but make the state machine larger.
 // A compare-and-set is also safe to resend, because it carries the final value rather than an operation.
 
+import { OUTLINE } from "../../core/collections/selection.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Entry } from "../../core/messages/values.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
@@ -81,7 +82,7 @@ function start(plan: EditPlan, editContext: EditContext): void {
 
 /** Edits a transaction's view, whose bytes stay valid. Synchronous if the view is. */
 function applyTo(view: Keyspace, plan: EditPlan, done: (reply: Reply) => void): void {
-  view.get(plan.key, "entry", {
+  view.get(plan.key, plan.readsValue ? "entry" : OUTLINE, {
     settle(answer) {
       if (answer.kind === "failed") done(errorOf(answer, true));
       if (answer.kind !== "got") return;

@@ -86,14 +86,17 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
     for (let round = 0; problem === undefined && round < DISCOVERIES_MAX; round++) {
       const followers = round === 0 && mayChain(entries) ? this.#followersIn(later) : [];
       const result = await this.#runChain(followers, { view, context, inputs });
-      if (result.kind !== "missing") return this.#apply(result, view, readBefore);
+      const isGroup = result.kind === "done" && result.blindDeletes.length > 0;
+      const missing =
+        result.kind === "missing" ? result : isGroup ? this.#inputs.missingForRebase() : undefined;
+      if (missing === undefined) return this.#apply(result as Ended, view, readBefore);
       const countReceivers = async (key: string): Promise<void> => {
         const { channel, isSharded } = parseReceiversKey(key);
         const others = await services.listeners.receiversElsewhere(channelBytes(channel), isSharded);
         receivers.set(key, others + services.pubSub.receiversOf(channel, isSharded));
       };
-      await Promise.all(result.channels.map(countReceivers));
-      problem = await this.#inputs.fetch(view, result);
+      await Promise.all(missing.channels.map(countReceivers));
+      problem = await this.#inputs.fetch(view, missing);
     }
     const advice = `(the limit is about ${DISCOVERIES_MAX}): pass them in KEYS`;
     return problem ?? limitReply(`ERR the script reads too many undeclared keys ${advice}`);

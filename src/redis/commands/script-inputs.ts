@@ -1,9 +1,11 @@
 // Fetches what a script needs from the cluster: entries, pages of KEYS and SCAN, and the existence of keys
 // that it only deletes. A run reports what it lacked (`scripts/worker-messages.ts`), and is then repeated.
 
+import { WHOLE_IF_SMALL } from "../../core/collections/selection.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import type { Context } from "../calls/command-context.ts";
 import { runOne } from "../calls/run-handler.ts";
+import type { ViewedEntry } from "../keyspace/collection-drafts.ts";
 import { askAll, failureOf, retryOnTimeout } from "../keyspace/fan-out.ts";
 import type { Answer, Got, Waiter } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
@@ -23,15 +25,20 @@ const LISTED_KEY_BYTES = 64;
 const PAGES_GROWTH = 16;
 /** A script that still lacks values after this many runs gets those of all its KEYS, however many. */
 const LAZY_RUNS_MAX = 4;
+/** A script that still lacks members of a collection after this many runs gets all of them. */
+const PARTIAL_RUNS_MAX = 32;
 
 const TOO_LARGE = localFailure(
   "ERR_INVALID_ARGUMENT",
   `the values that a script reads may total at most ${ENTRIES_BYTES_MAX} bytes`,
 );
 
+/** Never sent, because a torn transaction runs again. */
+const TORN = new ErrorReply("BUSY A collection changed while the script read it");
+
 /** The inputs of one EVAL. Its methods return an error if a read fails or the inputs are too large. */
 export class ScriptInputs {
-  readonly entries = new Map<string, Got>();
+  readonly entries = new Map<string, ViewedEntry>();
   readonly existing = new Map<string, boolean>();
   readonly pages = new Map<string, KeyPage>();
   readonly #declared: readonly string[];
@@ -40,6 +47,7 @@ export class ScriptInputs {
   #listedBytes = 0;
   #pagesAhead = 1;
   #runs = 0;
+  #wantsWhole = false;
 
   constructor(declared: readonly string[], context: Context) {
     this.#declared = declared;
@@ -55,6 +63,7 @@ export class ScriptInputs {
     this.entries.clear();
     this.#valueBytes = 0;
     this.#runs = 0;
+    this.#wantsWhole ||= this.existing.size > 0;
     if (this.existing.size === 0) {
       this.pages.clear();
       this.#listedBytes = 0;
@@ -64,7 +73,24 @@ export class ScriptInputs {
     return this.#read(view, this.#declared.length > TRANSACTION_KEYS_MAX ? [] : this.#declared);
   }
 
-  async fetch(view: KeyView, { keys, deletes, listings }: Missing): Promise<ErrorReply | undefined> {
+  /**
+   * Returns what is missing to have all collections whole, which `atomic/index-rebase.ts` needs; `undefined`
+   * if they are. Otherwise only a repeated group delete gets them whole.
+   */
+  missingForRebase(): Missing | undefined {
+    const parts = [...this.entries].flatMap(([key, { part }]) => (part ? [[key, "whole"] as const] : []));
+    this.#wantsWhole = true;
+    return parts.length === 0 ? undefined : { parts, keys: [], deletes: [], listings: [], channels: [] };
+  }
+
+  async fetch(view: KeyView, { keys, parts, deletes, listings }: Missing): Promise<ErrorReply | undefined> {
+    const fetchPart = ([key, lacking]: Missing["parts"][number]): Promise<unknown> => {
+      this.entries.delete(key);
+      return view.fetchLacking(key, this.#runs < PARTIAL_RUNS_MAX ? lacking : "whole");
+    };
+    await Promise.all(parts.map(fetchPart));
+    if (view.failure !== undefined) return errorOf(view.failure, false);
+    if (view.isTorn) return TORN;
     for (const listing of listings) {
       await this.#list(listing);
       if (this.#listedBytes > ENTRIES_BYTES_MAX)
@@ -76,14 +102,21 @@ export class ScriptInputs {
     const problem = await this.#lookUp(view, deletes.filter(isUnread));
     const others =
       ++this.#runs >= LAZY_RUNS_MAX && keys.length > 0 ? [...deletes, ...this.#declared] : deletes;
-    return problem ?? this.#read(view, [...keys, ...others.filter((key) => !this.existing.has(key))]);
+    return (
+      problem ??
+      this.#read(view, [
+        ...keys,
+        ...parts.map(([key]) => key),
+        ...others.filter((key) => !this.existing.has(key)),
+      ])
+    );
   }
 
   #read(view: KeyView, keys: readonly string[]): Promise<ErrorReply | undefined> {
     const unread = [...new Set(keys)].filter((key) => !this.entries.has(key));
     return readEach(
       unread,
-      (key, waiter) => view.get(key, "entry", waiter),
+      (key, waiter) => view.get(key, this.#wantsWhole ? "entry" : WHOLE_IF_SMALL, waiter),
       (key, reply) => {
         this.#valueBytes += reply.value.length;
         if (this.#valueBytes > ENTRIES_BYTES_MAX) return TOO_LARGE;

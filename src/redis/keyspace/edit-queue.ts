@@ -6,8 +6,6 @@ import { queueMicrotask } from "../../io/time/real-timers.ts";
 export class EditQueue {
   /** Queued transactions and scripts, grouped by the keys they write. Used by `atomic/group-commit.ts`. */
   readonly groups = new Map<string, unknown[]>();
-  /** By key, the number of open commands that change few members. See `collections/partial-write.ts`. */
-  readonly partWriters = new Map<string, number>();
   readonly #queues = new Map<string, (() => void)[]>();
 
   /** Runs `start` after the key's earlier edits have ended. Each edit must call `leave` exactly once. */

@@ -2,18 +2,31 @@
 // set. Time is frozen, so no key expires during the run. Other clients see the writes only after the commit
 // (`atomic/optimistic-commit.ts`).
 //
+// Of a large collection the view fetches only the members that selections and edits need, all of one version.
+// Its write is then a revision.
+//
 // Bounds: the view caches up to `HELD_BYTES_MAX` of the values that it reads. A value that does not fit is
 // read again when needed, and must still have the same version.
 
-import { headerOf } from "../../core/collections/collection-format.ts";
+import { headerOf, LAYOUTS } from "../../core/collections/collection-format.ts";
+import type { Lacking } from "../../core/collections/fetched-members.ts";
+import {
+  packSelection,
+  parseSelection,
+  type Selection,
+  WHOLE_IF_SMALL,
+} from "../../core/collections/selection.ts";
 import type { Failure } from "../../core/messages/replies.ts";
-import type { Change, Entry } from "../../core/messages/values.ts";
+import type { Change, CollectionEdit, Entry } from "../../core/messages/values.ts";
 import { decide, needsCurrent } from "../../core/replica/compute-write-effect.ts";
 import { bareValue } from "../../core/shared/entry-metadata.ts";
+import { applyEdit, type EditResult, NO_LIMITS } from "../../core/write/collection-edits.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
 import { localFailure } from "../protocol/errors.ts";
-import { NO_BYTES } from "../protocol/values.ts";
-import { CollectionDrafts } from "./collection-drafts.ts";
+import { NO_BYTES, NOT_FOUND } from "../protocol/values.ts";
+import { CollectionDrafts, type ViewedEntry } from "./collection-drafts.ts";
 import { evictedLast } from "./evicted-last.ts";
+import { askAll, failureOf } from "./fan-out.ts";
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "./keyspace.ts";
 import type { Attributed } from "./stored-content.ts";
 
@@ -27,12 +40,17 @@ export interface KeyViewPorts {
   readonly heldBytesMax?: number;
   /** Whether `fetch` answers synchronously, as in a script's worker thread. */
   readonly isSynchronous?: boolean;
-  /** Reads a key's entry from the underlying keyspace. */
-  fetch(key: string, waiter: Waiter): void;
+  /** Decides which members commands such as SPOP choose in a large collection. @default random */
+  readonly seed?: number;
+  /** Reads a key's entry from the underlying keyspace. It may return more than `want` asks for. */
+  fetch(key: string, waiter: Waiter, want: Wanted): void;
 }
 
 /** A buffered write. An `undefined` value deletes the key. */
-export type PendingWrite = Pick<Entry, "value" | "format" | "expiresAt"> & Attributed;
+export interface PendingWrite extends Pick<Entry, "value" | "format" | "expiresAt">, Attributed {
+  /** The change to the collection that was read. The value is then only its earlier outline. */
+  readonly revision?: CollectionEdit | undefined;
+}
 
 /** An entry as it was read. `value` is `undefined` if caching it would have exceeded `heldBytesMax`. */
 export type ReadEntry = Omit<Got, "value"> & {
@@ -44,7 +62,7 @@ export type ReadEntry = Omit<Got, "value"> & {
 export class KeyView implements Keyspace {
   readonly isPrivateView = true;
   readonly isSynchronous: boolean;
-  readonly drafts = new CollectionDrafts();
+  readonly drafts: CollectionDrafts;
   /** Keys that a script deleted unread. They are not in the write set (`atomic/group-delete.ts`). */
   readonly dropped = new Set<string>();
   /** Deletes in the write set of which a large script saw no value, but at most the type and the TTL. */
@@ -63,14 +81,21 @@ export class KeyView implements Keyspace {
 
   constructor(ports: KeyViewPorts) {
     this.#ports = ports;
+    this.drafts = new CollectionDrafts(ports.seed);
     this.isSynchronous = ports.isSynchronous ?? false;
   }
 
   /** The buffered writes, by key. */
   get writeSet(): ReadonlyMap<string, PendingWrite> {
-    return new Map(
-      [...this.#written].map(([key, entry]) => [key, pendingWriteOf(this.drafts.resolve(entry))]),
-    );
+    const writes = new Map<string, PendingWrite>();
+    for (const [key, entry] of this.#written) {
+      const write = pendingWriteOf(this.drafts.resolve(entry));
+      const revision = this.drafts
+        .partOf(key, entry)
+        ?.revision({ ...entry, version: this.asRead(key)!.version });
+      writes.set(key, revision === undefined ? write : { ...write, revision });
+    }
+    return writes;
   }
 
   /** The entry that was read under the key, before any write; `undefined` if the key was not read. */
@@ -123,22 +148,118 @@ export class KeyView implements Keyspace {
   get(key: string, want: Wanted, waiter: Waiter): void {
     this.#observe(key, "value");
     const needsBytes = want === "value" || want === "entry";
-    this.#load(key, waiter, (entry) => waiter.settle(needsBytes ? this.drafts.resolve(entry) : entry));
+    const settle = (viewed: ViewedEntry): void => waiter.settle(viewed);
+    const use = (entry: Got): void => {
+      const partial = this.drafts.partOf(key, entry);
+      if (partial === undefined) {
+        waiter.settle(needsBytes || want === WHOLE_IF_SMALL ? this.drafts.resolve(entry) : entry);
+        return;
+      }
+      const fetched = partial.stored.data;
+      const selection = typeof want === "string" ? undefined : parseSelection(fetched.header.kind, want)?.[0];
+      const selected = selection && partial.select(selection);
+      if (needsBytes) partial.stored.spend(Number.POSITIVE_INFINITY);
+      if (selected !== undefined) settle({ ...entry, selected });
+      else if (needsBytes || selection !== undefined)
+        this.#complete(key, waiter, () => this.get(key, want, waiter));
+      else if (want !== WHOLE_IF_SMALL) waiter.settle(entry);
+      else settle({ ...entry, part: { fetched, revision: partial.revision(entry) } });
+    };
+    this.#load(key, waiter, use, needsBytes);
   }
 
-  write(key: string, change: Change & Attributed, waiter: Waiter): void {
+  /** An edit must be of a collection that exists. A `put` with a revision is a write of a script's own view. */
+  write(key: string, change: Change & Attributed & Pick<PendingWrite, "revision">, waiter: Waiter): void {
     if (needsCurrent(change)) this.#observe(key, change.type === "delete" ? "existence" : "value");
-    this.#load(key, waiter, (entry) => waiter.settle(this.#change(key, change, entry)));
+    this.#load(key, waiter, (entry) => {
+      if (change.type === "edit") this.#edit(key, change, { entry, waiter });
+      else if (change.type !== "put" || change.revision === undefined)
+        waiter.settle(this.#change(key, change, entry));
+      else {
+        const fetched = this.drafts.partOf(key, entry)!.stored.data; // the script got it from this view
+        this.drafts.openPartly(key, entry.value, { fetched, revision: change.revision });
+        waiter.settle(this.#change(key, { ...change, value: entry.value }, entry));
+      }
+    });
+  }
+
+  /** Fetches parts of a large collection. `done` gets a failure, or nothing. Afterwards it may be whole. */
+  async fetchLacking(key: string, lacking: Lacking): Promise<Failure | undefined> {
+    const { stored } = this.drafts.partial.get(key)!.collection; // only such a collection lacks members
+    const { header, wallMs } = stored.data;
+    const fetch = (selection: Selection | undefined, waiter: Waiter): void => {
+      const settle = (answer: Answer): void => {
+        const isSame = answer.kind === "got" && answer.found && answer.version === this.asRead(key)?.version;
+        this.#isTorn ||= answer.kind === "got" && !isSame;
+        if (isSame && selection !== undefined && headerOf(answer)?.layout === LAYOUTS.selected)
+          stored.add(selection, Uint8Array.prototype.slice.call(answer.value));
+        else if (isSame) this.#becomeWhole(key, answer);
+        waiter.settle(answer.kind === "got" ? NOT_FOUND : answer);
+      };
+      const want = selection && packSelection(header.kind, selection, wallMs);
+      const isSendable = want !== undefined && want.length <= this.#ports.valueBytesMax;
+      this.#ports.fetch(key, { settle }, isSendable ? want : "entry");
+    };
+    const failure = failureOf(await askAll(lacking === "whole" ? [undefined] : lacking, fetch));
+    return failure && this.fail(failure);
+  }
+
+  /**
+   * Fetches what a call has lacked, and repeats it. A script's view cannot fetch, and a torn one need not. The
+   * call then sees no collection, and its transaction runs again.
+   */
+  #complete(key: string, waiter: Waiter, repeat: () => void): void {
+    if (this.isSynchronous || this.#isTorn) {
+      waiter.settle(NOT_FOUND);
+      return;
+    }
+    const lacking = this.drafts.partial.get(key)!.collection.stored.takeLacking();
+    void this.fetchLacking(key, lacking).then((failure) => (failure ? waiter.settle(failure) : repeat()));
+  }
+
+  #becomeWhole(key: string, answer: Got): void {
+    const written = this.#written.get(key);
+    const revision = written && this.drafts.partOf(key, written)?.revision(written);
+    if (!this.drafts.partial.delete(key)) return;
+    const whole = this.#note(key, answer);
+    if (written === undefined || revision === undefined) return;
+    const collection = this.drafts.open(key, whole);
+    if (collection !== undefined) applyEdit(collection, revision, NO_LIMITS);
+    this.#written.set(key, {
+      ...written,
+      value: (collection && this.drafts.save(key, collection)) ?? whole.value,
+    });
+  }
+
+  #edit(key: string, edit: CollectionEdit, { entry, waiter }: { entry: Got; waiter: Waiter }): void {
+    const partial = this.drafts.partOf(key, entry);
+    const whole = partial === undefined && entry.found ? this.drafts.open(key, entry) : undefined;
+    const kind = partial?.stored.data.header.kind ?? whole?.kind;
+    if (kind !== headerOf({ format: entry.format, value: edit.members })?.kind) {
+      waiter.settle(localFailure("ERR_WRONG_TYPE", "The key holds another type"));
+      return;
+    }
+    whole?.removeExpired(this.#ports.nowMs);
+    const outcome: EditResult | undefined = whole ? applyEdit(whole, edit, NO_LIMITS) : partial?.apply(edit);
+    if (outcome === undefined) this.#complete(key, waiter, () => this.write(key, edit, waiter));
+    else if (typeof outcome === "object") waiter.settle(localFailure(outcome.code, outcome.message));
+    else {
+      const outline = partial?.size === 0 ? undefined : entry.value;
+      const value = whole && outcome !== false ? this.drafts.save(key, whole) : outline;
+      if (outcome !== false)
+        this.#change(key, { ...entry, type: "put", value, condition: "none", ifVersion: 0 }, entry);
+      waiter.settle({ kind: "written", id: 0, outcome });
+    }
   }
 
   #observe(key: string, part: "value" | "existence"): void {
     if (!this.#written.has(key) && this.observed.get(key) !== "value") this.observed.set(key, part);
   }
 
-  #load(key: string, waiter: Waiter, use: (entry: Got) => void): void {
+  #load(key: string, waiter: Waiter, use: (entry: Got) => void, needsBytes = false): void {
     if (this.dropped.delete(key)) {
       // The key is used again, so its delete becomes an ordinary write.
-      this.write(key, { type: "delete" }, { settle: () => this.#load(key, waiter, use) });
+      this.write(key, { type: "delete" }, { settle: () => this.#load(key, waiter, use, needsBytes) });
       return;
     }
     const known = this.#written.get(key) ?? this.#read.get(key);
@@ -146,21 +267,32 @@ export class KeyView implements Keyspace {
       use(this.#live({ ...known, value: known.value }));
       return;
     }
+    // Only a write of the whole value can keep a long key in its metadata.
+    const want = needsBytes || known !== undefined || isLongKey(key) ? "entry" : WHOLE_IF_SMALL;
     const settle = (answer: Answer): void => {
-      if (answer.kind === "got") use(this.#live(this.#note(key, answer)));
-      else waiter.settle(answer.kind === "failed" ? this.fail(answer) : answer);
+      if (answer.kind !== "got") waiter.settle(answer.kind === "failed" ? this.fail(answer) : answer);
+      else if (known === undefined && this.#read.has(key)) this.#load(key, waiter, use, needsBytes);
+      else use(this.#live(this.#note(key, answer, want === WHOLE_IF_SMALL)));
     };
-    this.#ports.fetch(key, { settle });
+    this.#ports.fetch(key, { settle }, want);
   }
 
   /** Adds a read's result to the read set. Copies the value, because its buffer is reused afterwards. */
-  #note(key: string, answer: Got): Got {
+  #note(key: string, { part: given, ...answer }: ViewedEntry, mayBeOutline = false): Got {
     const value = Uint8Array.prototype.slice.call(answer.value);
     const entry = { ...answer, value, size: value.length };
     const before = this.#read.get(key);
     if (before !== undefined && (before.found !== entry.found || before.version !== entry.version))
       this.#isTorn = true;
-    const isHeld = this.#heldBytes + entry.value.length <= (this.#ports.heldBytesMax ?? HELD_BYTES_MAX);
+    const header = mayBeOutline && !this.isSynchronous ? headerOf(entry) : undefined;
+    const isOutline = header !== undefined && value.length < header.byteLength;
+    const part = isOutline
+      ? { fetched: { header, wallMs: this.#ports.nowMs, payloads: new Map(), results: new Map() } }
+      : given;
+    if (part !== undefined) this.drafts.openPartly(key, value, part);
+    const isHeld =
+      part !== undefined ||
+      this.#heldBytes + entry.value.length <= (this.#ports.heldBytesMax ?? HELD_BYTES_MAX);
     if (isHeld) this.#heldBytes += entry.value.length;
     this.#read.set(key, isHeld ? entry : { ...entry, value: undefined });
     return entry;

@@ -86,10 +86,10 @@ export class RedisCallExecutor {
     this.#progress = progress;
     this.#run = run;
     this.#database = run.database;
-    const { nowMs, valueBytesMax, entries } = run;
+    const { nowMs, valueBytesMax, entries, seed } = run;
     this.#valuesRead = entries.size > TRANSACTION_KEYS_MAX ? new Set() : undefined;
     this.#view = new KeyView({
-      ...{ nowMs, valueBytesMax, isSynchronous: true },
+      ...{ nowMs, valueBytesMax, seed, isSynchronous: true },
       fetch: (key, waiter) => {
         const entry = entries.get(key);
         if (entry === undefined) this.#missingKeys.add(key);
@@ -102,6 +102,9 @@ export class RedisCallExecutor {
   get missing(): Missing | undefined {
     const missing = {
       keys: [...this.#missingKeys],
+      parts: [...this.#view.drafts.partial]
+        .filter(([, { collection }]) => collection.stored.misses > 0)
+        .map(([key, { collection }]) => [key, collection.stored.takeLacking()] as const),
       deletes: [...this.#dropped].filter((key) => !this.#run.existing.has(key)),
       listings: [...this.#missingListings.values()],
       channels: [...this.#missingChannels],

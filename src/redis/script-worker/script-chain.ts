@@ -7,7 +7,7 @@ import { mayChain, type ScriptJob, type ScriptResult } from "../scripts/worker-m
 
 /** A chain ends after this time, because its first script's reply waits for all of it. */
 const CHAIN_MS_MAX = 20;
-const SKIPPED = { kind: "missing", keys: [], deletes: [], listings: [], channels: [] } as const;
+const SKIPPED = { kind: "missing", keys: [], parts: [], deletes: [], listings: [], channels: [] } as const;
 
 interface Open {
   readonly id: number;

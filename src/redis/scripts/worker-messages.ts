@@ -2,8 +2,9 @@
 // message contains, and returns its writes with its reply. If the script needs another entry, the run is
 // discarded. The main thread then fetches that entry, and runs the script again.
 
+import type { Lacking } from "../../core/collections/fetched-members.ts";
 import type { Access } from "../../io/links/link.ts";
-import type { Got } from "../keyspace/keyspace.ts";
+import type { ViewedEntry } from "../keyspace/collection-drafts.ts";
 import type { PendingWrite } from "../keyspace/transaction-view.ts";
 import type { ErrorFacts, ErrorReply, Protocol } from "../protocol/reply.ts";
 
@@ -31,7 +32,7 @@ export const CHAINED_BYTES_MAX = 32 * 1024;
 
 export function mayChain(entries: ScriptRun["entries"]): boolean {
   let bytes = 0;
-  for (const { value } of entries.values()) bytes += value.length;
+  for (const { value, part } of entries.values()) bytes += part?.fetched.header.byteLength ?? value.length;
   return bytes <= CHAINED_BYTES_MAX;
 }
 
@@ -39,7 +40,7 @@ export interface ScriptRun {
   readonly keys: readonly string[];
   readonly args: readonly string[];
   /** The entries fetched for the script so far. */
-  readonly entries: ReadonlyMap<string, Got>;
+  readonly entries: ReadonlyMap<string, ViewedEntry>;
   /** Whether each key of a large group exists. That is all that deleting it needs. */
   readonly existing: ReadonlyMap<string, boolean>;
   /** The results of KEYS and SCAN, by {@link listingKey}. */
@@ -78,6 +79,8 @@ export function listingKey({ database, words }: Listing): string {
 /** What a script used that its job did not include. */
 export interface Missing {
   readonly keys: readonly string[];
+  /** What it lacks of each large collection. */
+  readonly parts: readonly (readonly [key: string, lacking: Lacking])[];
   /** Keys of which DEL needs to know whether they exist. */
   readonly deletes: readonly string[];
   readonly listings: readonly Listing[];

@@ -20,8 +20,8 @@ import {
   type ValueFormat,
   type WriteMode,
 } from "../../../src/core/messages/values.ts";
-import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
+import { recordKeyOf } from "../../../src/core/store/write-intents.ts";
 import { checkChanges } from "../checkers/changes.ts";
 import { describeRecorded, History, type Recorded } from "../checkers/history.ts";
 import { UNDECIDED, Violation } from "../checkers/violation.ts";

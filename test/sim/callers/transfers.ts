@@ -3,7 +3,7 @@
 // order that agrees with real time, and in which each read returns the latest write.
 
 import { checkKey, type KeyOperation } from "../../../cluster/linearizability.ts";
-import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
+import { recordKeyOf } from "../../../src/core/store/write-intents.ts";
 import { UNDECIDED, Violation } from "../checkers/violation.ts";
 import type { CommitItem, Operation, Settled } from "../world/client-adapter.ts";
 import type { ClientProcess } from "../world/client-process.ts";

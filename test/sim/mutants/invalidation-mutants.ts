@@ -2,12 +2,12 @@
 
 import { allSlots, type Slot } from "../../../src/base/ids.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { mapPrepared } from "../../../src/core/replica/write-intents.ts";
 import { isLock, withDataVersion } from "../../../src/core/shared/entry-metadata.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
 import { isPrepared } from "../../../src/core/store/entry.ts";
 import type { InvalidationRules } from "../../../src/core/store/invalidation-table.ts";
 import type { MergeOptions, MergeResult } from "../../../src/core/store/store.ts";
+import { mapPrepared } from "../../../src/core/store/write-intents.ts";
 import { STAYS, STAYS_GONE } from "../callers/invalidators.ts";
 import { NO_SURVIVOR } from "../callers/removers.ts";
 import { ObservedStore } from "../world/observed-store.ts";

@@ -3,9 +3,9 @@
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
-import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { LOCK_KEPT_MS, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { isPrepared } from "../../../src/core/store/entry.ts";
+import { recordKeyOf } from "../../../src/core/store/write-intents.ts";
 import { type Commit, isPinnedKey, PinnedKeys, STAYS_USABLE, STORE_BYTES } from "../callers/pinned-keys.ts";
 import { Violation } from "../checkers/violation.ts";
 import type { Scenario } from "../runner/run-seed.ts";

@@ -2,7 +2,7 @@
 // overflowed the deduplication tables, or transaction records have expired.
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
+import { recordKeyOf } from "../../../src/core/store/write-intents.ts";
 import { CollectionCallers } from "../callers/collection-callers.ts";
 import { finish } from "../checkers/judge.ts";
 import { Violation } from "../checkers/violation.ts";

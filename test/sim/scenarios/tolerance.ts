@@ -9,7 +9,7 @@ import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import type { Prng } from "../../../src/base/hashing/prng.ts";
 import { NO_PAYLOAD, packRecords } from "../../../src/core/collections/collection-format.ts";
 import type { WriteMode } from "../../../src/core/messages/values.ts";
-import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
+import { recordKeyOf } from "../../../src/core/store/write-intents.ts";
 import { callAll } from "../callers/load.ts";
 import { restoreService } from "../checkers/judge.ts";
 import { checkNoStaleReads } from "../checkers/registers.ts";

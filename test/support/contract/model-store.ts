@@ -29,6 +29,7 @@ export type BasicStore = Omit<
   Store,
   | "forgottenVersion"
   | "openCollection"
+  | "isChunked"
   | "giveBack"
   | "observe"
   | "setJournal"

@@ -8,7 +8,7 @@ import { CacheError } from "../../../base/errors.ts";
 import { formatBytes } from "../../../base/text/units.ts";
 import type { TransactionItem } from "../../../core/messages/values.ts";
 import { changeBytes } from "../../../core/replica/compute-write-effect.ts";
-import { recordKeyOf } from "../../../core/replica/write-intents.ts";
+import { recordKeyOf } from "../../../core/store/write-intents.ts";
 import { unlessAborted } from "../../../io/time/abort-signals.ts";
 import { clearTimeout, setTimeout, sleep } from "../../../io/time/real-timers.ts";
 import { fromApplication } from "../../calls/failed-calls.ts";

@@ -4,7 +4,6 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
 import type { EmbeddedNode } from "../../../../src/index.ts";
 import { CoreKeyspace } from "../../../../src/redis/keyspace/keyspace.ts";
-import { KeyView } from "../../../../src/redis/keyspace/transaction-view.ts";
 import type { RawRedis } from "../../../support/raw-redis.ts";
 import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../../../support/redis-nodes.ts";
 import { bulkStrings, send } from "../../../support/redis-words.ts";
@@ -68,7 +67,7 @@ test.each([
   ["list", ["lrange", "0", "-1"]],
   ["sorted", ["zrange", "0", "-1", "withscores"]],
 ] as const)(
-  "commands on a large %s have the results of MULTI, without a transaction",
+  "commands on a large %s have the results of MULTI, and neither reads all members",
   async (kind, readAll) => {
     const connections = await Promise.all(nodes.map((node) => dial(node)));
     const [key, twin] = [`${kind}:1`, `${kind}:2`];
@@ -77,7 +76,7 @@ test.each([
       await run(connections[0]!, each, FILLS[kind]);
       await run(connections[0]!, each, ["expireat", "4000000002"]);
     }
-    const committed = vi.spyOn(KeyView.prototype, "done");
+    const read = vi.spyOn(CoreKeyspace.prototype, "get");
 
     for (let count = 1; count <= 60; count++) {
       const redis = prng.pick(connections)!;
@@ -87,9 +86,9 @@ test.each([
       expect(await send(redis, ["multi"], wordsOf(twin, command), ["exec"])).toBe(
         `+OK\r\n+QUEUED\r\n*1\r\n${reply.replace(key, twin)}`,
       );
-      expect(committed).toHaveBeenCalledTimes(count);
     }
 
+    expect(read.mock.calls.map(([, want]) => want)).not.toContain("entry");
     expect(await run(connections[1]!, key, readAll)).toBe(await run(connections[1]!, twin, readAll));
     expect(await run(connections[1]!, key, ["expiretime"])).toBe(":4000000002\r\n");
   },

@@ -9,10 +9,10 @@ import type { DigestQuery, Pull, PullLoaded } from "../../../../src/core/message
 import { CopyScheduler } from "../../../../src/core/repair/copy-scheduler.ts";
 import { answerDigestQuery } from "../../../../src/core/repair/digest-check.ts";
 import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
-import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
 import { replicaSlots } from "../../../../src/core/ring/ring-diff.ts";
 import { PROMISE_MS } from "../../../../src/core/shared/failover-timing.ts";
+import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/store/write-intents.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, sent, version } from "../fixture.ts";
 

@@ -1,10 +1,10 @@
 import { beforeAll, expect, it } from "vitest";
 import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
-import { recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { withMetadata } from "../../../../src/core/shared/entry-metadata.ts";
 import { PREPARED_UNTIL } from "../../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
+import { recordKeyOf } from "../../../../src/core/store/write-intents.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 
 let hashes: Hashes;

@@ -10,9 +10,9 @@ import {
   parseStoredKey,
 } from "../../../../src/base/keys/redis-key-encoding.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
-import { recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { InvalidationTable, RULES_MAX } from "../../../../src/core/store/invalidation-table.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
+import { recordKeyOf } from "../../../../src/core/store/write-intents.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { storedKeyOf } from "../../../../src/io/long-redis-keys.ts";
 import { KeySampler } from "../../../../src/server/dashboard/key-stats.ts";

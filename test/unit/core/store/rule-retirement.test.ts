@@ -2,10 +2,10 @@
 
 import { expect, test } from "vitest";
 import type { Entry } from "../../../../src/core/messages/values.ts";
-import { prepareChange, readPrepared, settledEntry } from "../../../../src/core/replica/write-intents.ts";
 import { withMetadata } from "../../../../src/core/shared/entry-metadata.ts";
 import { RULES_MAX } from "../../../../src/core/store/invalidation-table.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
+import { prepareChange, settledEntry } from "../../../../src/core/store/write-intents.ts";
 import { FrameBuffer } from "../../../../src/disk/snapshot-format.ts";
 import { StoreEncoder } from "../../../../src/disk/store-encoder.ts";
 import { SLOT, T0, TEST_HASHES, value } from "../../../support/contract/store-contract.ts";
@@ -75,7 +75,6 @@ test("sweep keeps the rule of a value that a transaction has prepared", () => {
   const { format, value: bytes, expiresAt } = prepareChange(item, "record", T0);
   const intent = value("k", 5, { format, value: bytes, expiresAt });
   const store = storeWith([intent]);
-  store.listen({ purged() {}, used() {}, idle() {}, readPrepared });
   invalidate(store);
 
   store.sweep(T0, 1e6);

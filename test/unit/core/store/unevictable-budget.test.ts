@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
-import { recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { asPinned } from "../../../../src/core/shared/entry-metadata.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
 import type { MergeOptions } from "../../../../src/core/store/store.ts";
+import { recordKeyOf } from "../../../../src/core/store/write-intents.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
 

@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { TransactionItem } from "../../../../src/core/messages/values.ts";
-import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/replica/write-intents.ts";
 import { isPrepared } from "../../../../src/core/store/entry.ts";
+import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/store/write-intents.ts";
 import { COMMIT_WAIT_MS } from "../../../../src/core/transactions/commit-coordinator.ts";
 import { briefRecordKeyOf } from "../../../../src/core/transactions/record-lifetime.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";

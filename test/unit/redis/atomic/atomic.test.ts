@@ -23,7 +23,7 @@ class MapKeyspace implements Keyspace {
   readonly isPrivateView = false;
   readonly entries = new Map<string, GetReply>();
   readonly reads: string[] = [];
-  readonly view = {};
+  readonly view = { allSpeak: () => true };
   /** A hook that runs before each read and write. */
   before: (what: string) => void = () => {};
 

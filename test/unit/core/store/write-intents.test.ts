@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { TransactionItem } from "../../../../src/core/messages/values.ts";
+import { isLive, isPrepared } from "../../../../src/core/store/entry.ts";
 import {
   isSettledFrom,
   prepareChange,
@@ -7,8 +8,7 @@ import {
   readPrepared,
   recordKeyOf,
   settledEntry,
-} from "../../../../src/core/replica/write-intents.ts";
-import { isLive, isPrepared } from "../../../../src/core/store/entry.ts";
+} from "../../../../src/core/store/write-intents.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 
 const RECORD = recordKeyOf("t1");
