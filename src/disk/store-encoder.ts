@@ -69,7 +69,7 @@ export class StoreEncoder {
     const store = this.#store;
     const floor = store.floor(slot);
     const isEmpty = store.digest(slot).count === 0 && floor === 0;
-    if (isEmpty && this.#rest === undefined) {
+    if ((isEmpty || store.isFormer(slot)) && this.#rest === undefined) {
       this.#slot++;
       return;
     }

@@ -184,10 +184,14 @@ export class SlotStates {
     return slots;
   }
 
-  // The next three do the work of `where` without a call per slot, because a ring change waits for them.
+  // The next four do the work of `where` without a call per slot, because a ring change waits for them.
 
   warming(): readonly Slot[] {
     return slotsWith(this.#states, WARMING);
+  }
+
+  former(): readonly Slot[] {
+    return slotsWith(this.#states, FORMER);
   }
 
   /** The in-sync slots that need anti-entropy. */

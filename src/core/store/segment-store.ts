@@ -15,7 +15,7 @@
 //    a lock, or entries newer than the clear.
 
 import type { Hashes } from "../../base/hashing/hash.ts";
-import type { Slot } from "../../base/ids.ts";
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
 import { compareBytes, headerOf, NO_PAYLOAD } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
@@ -152,6 +152,7 @@ export class SegmentStore implements Store {
   #listener = NO_LISTENER;
   #observer: KeyObserver | undefined;
   #journal: StoreJournal | undefined;
+  #isFormer = new Uint8Array(SLOT_COUNT);
   /**
    * The current epoch, which {@link reportNextReads} advances. Once an entry's use count is at its maximum,
    * the listener is told of only one read of that entry per epoch.
@@ -566,6 +567,19 @@ export class SegmentStore implements Store {
 
   strictDigest(slot: Slot): SlotDigest {
     return this.#table.ledger.strictDigest(slot);
+  }
+
+  setFormerSlots(slots: readonly Slot[]): void {
+    const wasFormer = this.#isFormer;
+    this.#isFormer = new Uint8Array(SLOT_COUNT);
+    for (const slot of slots) {
+      this.#isFormer[slot] = 1;
+      if (wasFormer[slot] === 0) this.#journal?.dropped(slot);
+    }
+  }
+
+  isFormer(slot: Slot): boolean {
+    return this.#isFormer[slot] === 1;
   }
 
   drop(slot: Slot): void {

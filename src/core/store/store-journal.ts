@@ -16,7 +16,7 @@ export interface StoreJournal {
   /** An entry was evicted or discarded. A later delete of its key would store nothing. */
   removed(slot: Slot, key: string, version: EntryVersion): void;
   cleared(slot: Slot, version: number): void;
-  /** The slot was given up, so its later changes go unseen. */
+  /** The slot was given up or has moved away, so its later changes go unseen. */
   dropped(slot: Slot): void;
   invalidated(rules: InvalidationRules): void;
 }

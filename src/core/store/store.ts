@@ -384,6 +384,12 @@ export interface Store {
   /** Removes a hash slot's entries and its eviction history, when this node stops being its replica. */
   drop(slot: Slot): void;
   /**
+   * Names all slots that this node has lost, and keeps only as a source for their new replicas. Their later
+   * changes go unseen, so neither a snapshot nor its journal may bring their entries back.
+   */
+  setFormerSlots(slots: readonly Slot[]): void;
+  isFormer(slot: Slot): boolean;
+  /**
    * Does at most `budget` units of maintenance: turns expired values into tombstones, drops old tombstones.
    *
    * @param versionMax The highest version that a correct clock can have issued by now.

@@ -33,6 +33,8 @@ export type BasicStore = Omit<
   | "giveBack"
   | "observe"
   | "setJournal"
+  | "setFormerSlots"
+  | "isFormer"
   | "pack"
   | "expect"
   | "mergePacked"
