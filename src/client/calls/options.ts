@@ -92,11 +92,15 @@ export interface CacheOptions extends KeepOptions {
    */
   readonly records?: boolean | undefined;
   /**
-   * Enables the near cache, which serves recently read values from this process's memory. `memory`: its size,
-   * 64 MiB by default. `staleFor`: its maximum staleness, one second by default. `true` uses both defaults.
+   * Enables the near cache, which serves recently read values from this process's memory. `memory`: its size
+   * (64 MiB). `staleFor`: its maximum staleness (one second). `graceFor`: how long `getOrSet` may use a value
+   * while the key's replicas cannot be reached (not at all). `true` uses these defaults.
    * @default false
    */
-  readonly near?: boolean | { readonly memory?: number | string; readonly staleFor?: Ttl } | undefined;
+  readonly near?:
+    | boolean
+    | { readonly memory?: number | string; readonly staleFor?: Ttl; readonly graceFor?: Ttl | undefined }
+    | undefined;
   /**
    * For platforms that freeze a function after its response. Called during a `getOrSet` with a promise for
    * each store or refresh that may outlive the call. An error that it throws goes to the call's `onError`.
@@ -197,18 +201,22 @@ export const NEAR_DEFAULTS: NearOptions = Object.freeze({ bytesMax: 64 * 1024 * 
 function resolveNear(value: unknown): NearOptions | undefined {
   if (value === undefined || value === false) return undefined;
   if (value === true) return NEAR_DEFAULTS;
-  if (!isRecord(value)) throw invalidOption("near", "true, false or an object { memory, staleFor }", value);
+  if (!isRecord(value))
+    throw invalidOption("near", "true, false or an object { memory, staleFor, graceFor }", value);
   for (const name of Object.keys(value))
-    if (name !== "memory" && name !== "staleFor")
-      throw invalidOption("near", "an object { memory, staleFor }", name);
-  const { memory = NEAR_DEFAULTS.bytesMax, staleFor = NEAR_DEFAULTS.staleMs } = value;
+    if (name !== "memory" && name !== "staleFor" && name !== "graceFor")
+      throw invalidOption("near", "an object { memory, staleFor, graceFor }", name);
+  const { memory = NEAR_DEFAULTS.bytesMax, staleFor = NEAR_DEFAULTS.staleMs, graceFor = 0 } = value;
   const bytesMax = typeof memory === "string" ? parseBytes(memory) : memory;
   if (!Number.isSafeInteger(bytesMax) || Number(bytesMax) < 1)
     throw invalidOption("near.memory", "bytes, or a string such as 64mb", memory);
   const staleMs = typeof staleFor === "string" ? parseDurationMs(staleFor) : staleFor;
   if (typeof staleMs !== "number" || !(staleMs > 0) || staleMs === Number.POSITIVE_INFINITY)
     throw invalidOption("near.staleFor", "milliseconds above 0, or a string such as 500ms", staleFor);
-  return { bytesMax: Number(bytesMax), staleMs };
+  const graceMs = typeof graceFor === "string" ? parseDurationMs(graceFor) : graceFor;
+  if (typeof graceMs !== "number" || !(graceMs >= 0) || graceMs === Number.POSITIVE_INFINITY)
+    throw invalidOption("near.graceFor", "milliseconds, or a string such as 5m", graceFor);
+  return { bytesMax: Number(bytesMax), staleMs, ...(graceMs > 0 && { graceMs }) };
 }
 
 function resolveWaitUntil(value: unknown): WaitUntil | undefined {

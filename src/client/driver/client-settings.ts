@@ -67,4 +67,6 @@ export interface NearOptions {
   /** The approximate memory limit for keys and values. */
   readonly bytesMax: number;
   readonly staleMs: number;
+  /** The greatest age of an entry that `getOrSet` uses in an outage; `undefined` for no such use. */
+  readonly graceMs?: number | undefined;
 }

@@ -108,7 +108,9 @@ export class OrderedCalls {
 
   #enter(call: OrderedCall): void {
     this.#order.enter(call.ticket);
-    if (call.isWrite) this.onWrite?.(call.ticket);
+    if (!call.isWrite) return;
+    this.#driver.near?.changing(call.ticket);
+    this.onWrite?.(call.ticket);
   }
 
   #admit(call: OrderedCall): void {

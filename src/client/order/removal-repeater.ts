@@ -162,7 +162,7 @@ export class RemovalRepeater {
         : { tags: [], checksums: [], prefixes: [name] };
     try {
       await driver.call(
-        { kind: "invalidateTags", ...rule, version: this.#versionAt(cutoffMs) },
+        { kind: "invalidateTags", ...rule, version: this.#versionAt(cutoffMs), isRepeat: true },
         this.#limits(),
       );
     } catch (error) {

@@ -3,8 +3,8 @@
 import { CacheError } from "../../../base/errors.ts";
 import type { Claimed } from "../../core/contract/state-machine-types.ts";
 import { claimOnce, waitLimitOf } from "./load-lease.ts";
-import type { LoadRunner } from "./load-runner.ts";
-import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
+import { type LoadRunner, REST_MS } from "./load-runner.ts";
+import type { Grace, LoaderPorts, LoadPlan } from "./loader-types.ts";
 
 /** The delay between serving a stale value and checking whether the value has been refreshed. */
 const RECHECK_MS = 600;
@@ -12,7 +12,7 @@ const RECHECK_MS = 600;
 export class BackgroundRefresh {
   readonly #ports: LoaderPorts;
   readonly #runner: LoadRunner;
-  /** The keys for which `#claimAndRenew` is running. */
+  /** The keys for which `#claimAndRenew` or `#renewAlone` is running. */
   readonly #started = new Set<string>();
   readonly #rechecked = new Set<string>();
   readonly #running = new Set<AbortController>();
@@ -22,9 +22,13 @@ export class BackgroundRefresh {
     this.#runner = runner;
   }
 
-  /** Refreshes a still fresh value early. Does nothing if a refresh of the key is in progress. */
+  /**
+   * Refreshes a still fresh value early, or one that the near cache serves in an outage. Does nothing if a
+   * refresh of the key is in progress.
+   */
   start(plan: LoadPlan): void {
-    this.#claimAndRenew(plan, { isEarly: true });
+    if (plan.grace === undefined) this.#claimAndRenew(plan, { isEarly: true });
+    else this.#renewAlone(plan, plan.grace);
   }
 
   /** Call after serving a stale value. Reloads it if the node granted the load lease, else retries later. */
@@ -67,6 +71,25 @@ export class BackgroundRefresh {
         this.#started.delete(key);
       }
     });
+  }
+
+  #renewAlone(plan: LoadPlan, grace: Grace): void {
+    const { key } = plan;
+    const held = this.#started.has(key) ? undefined : grace.find(key);
+    if (held === undefined) return;
+    this.#started.add(key);
+    const abort = new AbortController();
+    this.#running.add(abort);
+    this.#inBackground(plan, () =>
+      new Promise<void>((resolve, reject) => {
+        const cancel = this.#ports.later(waitLimitOf(plan), resolve);
+        const load = this.#runner.alone(plan, abort, this.#ports.copyOf(held));
+        void load.then(() => resolve(), reject).finally(cancel);
+      }).finally(() => {
+        this.#running.delete(abort);
+        this.#ports.later(REST_MS, () => this.#started.delete(key));
+      }),
+    );
   }
 
   #inBackground(plan: LoadPlan, work: () => Promise<void>): void {

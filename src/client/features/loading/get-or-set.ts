@@ -8,8 +8,9 @@ import { traceFailure } from "../../calls/diagnostics.ts";
 import { described, fromApplication } from "../../calls/failed-calls.ts";
 import type { SingleReads } from "../../calls/single-reads.ts";
 import type { NearGetOptions } from "../../driver/near-layer.ts";
+import { graceOf } from "./grace.ts";
 import { type LoadedRows, rowsOf } from "./loaded-rows.ts";
-import type { CallPlan, ListPlan, LoadContext, LoadedValue, LoadPlan } from "./loader-types.ts";
+import type { CallPlan, Grace, ListPlan, LoadContext, LoadedValue, LoadPlan } from "./loader-types.ts";
 import { type LoadOptions, resolveLoad } from "./options.ts";
 import type { ReadThrough } from "./read-through.ts";
 
@@ -27,12 +28,14 @@ export class GetOrSet {
   readonly #readThrough: ReadThrough;
   /** The default read options, computed once. */
   readonly #entryGet: NearGetOptions;
+  readonly #grace: Grace | undefined;
 
   constructor(context: CallContext, reads: SingleReads, readThrough: ReadThrough) {
     this.#context = context;
     this.#reads = reads;
     this.#readThrough = readThrough;
     this.#entryGet = { ...context.getOptions("entry", {}), usesVersion: false };
+    this.#grace = graceOf(context);
   }
 
   async call<T>(key: string, load: Load<T>, options?: LoadOptions | Ttl): Promise<T> {
@@ -46,10 +49,12 @@ export class GetOrSet {
         complete(await runLoad(() => load({ ...context, key } as LoadContext<T>), context.signal));
       const plan: LoadPlan = { key: name, load: run, ...common };
       if (this.#context.driver.isClosed) await this.#context.rejectClosed();
+      const isNear = this.#reads.isNear(this.#entryGet, given);
       const limits = {
         signal: given.signal,
         get: this.#entryGet,
-        near: this.#reads.isNear(this.#entryGet, given) ? this.#reads.nearEntry(name) : undefined,
+        near: isNear ? this.#reads.nearEntry(name) : undefined,
+        grace: isNear ? this.#grace : undefined,
       };
       return (await this.#readThrough.get(plan, limits)) as T;
     } catch (error) {
@@ -76,9 +81,10 @@ export class GetOrSet {
     };
     const get = this.#entryGet;
     const local = this.#reads.localEntries(names, get, given);
+    const grace = this.#reads.isNear(get, given) ? this.#grace : undefined;
     return this.#readThrough.getMany(
       { keys: names, load: run, ...common },
-      { signal: given.signal, get, local },
+      { signal: given.signal, get, local, grace },
     ) as Promise<(T | undefined)[]>;
   }
 

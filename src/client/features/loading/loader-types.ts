@@ -6,6 +6,7 @@ import type { ClientStats } from "../../calls/client-stats.ts";
 import type { CallReply, CallRequest } from "../../core/contract/state-machine-types.ts";
 import type { KeepPlan } from "../../driver/client-settings.ts";
 import type { InFlightWork } from "../../driver/in-flight-work.ts";
+import type { NearHit } from "../../driver/near-layer.ts";
 import type { BulkRequests } from "./bulk-requests.ts";
 
 /** The argument that `getOrSet` passes to the application's `load` function. */
@@ -75,12 +76,21 @@ export interface LoadPlan extends CallPlan {
   readonly load:
     | ((context: LoadContext<unknown>) => Promise<LoadedValue>)
     | { add(load: KeyLoad): Promise<LoadedValue> };
+  /** Set if the key's replicas cannot be reached, and the call may use the near cache instead. */
+  readonly grace?: Grace | undefined;
   /** Sends the requests of a list's keys. */
   readonly bulk?: BulkRequests | undefined;
   /** A plain `get`, for when the node refuses `claim`. Set only if the key has not been read yet. */
   read?(): Promise<Copy | undefined>;
   /** Rereads from a quorum a value that a `claim` returned. Set only if the read mode is `quorum`. */
   confirm?(): Promise<Copy | undefined>;
+}
+
+/** The near cache as it stands in for a key's replicas (the option `near.graceFor`). */
+export interface Grace {
+  find(key: string): NearHit | undefined;
+  /** Call it when a load begins, and the returned function with its result. */
+  loading(key: string): (storable: Storable | undefined) => void;
 }
 
 export type ClaimPlan = Pick<LoadPlan, "key" | "tags" | "timeoutMs" | "isPatient" | "bulk">;

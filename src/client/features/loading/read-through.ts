@@ -33,7 +33,7 @@ import { BulkRequests, type BulkRunner } from "./bulk-requests.ts";
 import { encodeLoaded, NOTHING } from "./encode-loaded.ts";
 import { ListSignal } from "./list-signal.ts";
 import { Loader } from "./loader.ts";
-import type { CallPlan, Copy, ListPlan, LoadPlan } from "./loader-types.ts";
+import type { CallPlan, Copy, Grace, ListPlan, LoadPlan } from "./loader-types.ts";
 import { ReplicaOutages } from "./replica-outages.ts";
 
 interface ReadLimits {
@@ -41,11 +41,20 @@ interface ReadLimits {
   readonly get: GetOptions;
   /** The near cache's entry, if it may answer. */
   readonly near: NearHit | undefined;
+  /** Set if the near cache may answer in an outage. */
+  readonly grace: Grace | undefined;
 }
 
 interface ListLimits extends Omit<ReadLimits, "near"> {
   /** For each key, the entry in this process that may answer. */
   readonly local: readonly (GetReply | NearHit | undefined)[];
+}
+
+/** The keys of a list that have missed, that need a refresh, and for which the near cache stands in. */
+interface ListNeeds {
+  readonly spentMsOfMisses: ReadonlyMap<string, number>;
+  readonly due: readonly string[];
+  readonly unreachable: ReadonlySet<string>;
 }
 
 /** The result of a read; `undefined` if the key's replicas are down, so that it was not sent. */
@@ -147,17 +156,20 @@ export class ReadThrough {
     });
   }
 
-  async get(plan: LoadPlan, { signal, get, near }: ReadLimits): Promise<unknown> {
+  async get(plan: LoadPlan, { signal, get, near, grace }: ReadLimits): Promise<unknown> {
     signal?.throwIfAborted();
     const { key } = plan;
     const { core, inFlight } = this.#driver;
     inFlight.begin();
     try {
       const isDown = near === undefined && this.#outages.isDown(key);
-      if (near === undefined && !isDown && !this.#isQuorum() && this.#claimsFirst(key))
+      // Only reads fill the near cache, which a grace period depends on.
+      if (near === undefined && !isDown && grace === undefined && !this.#isQuorum() && this.#claimsFirst(key))
         return (await this.#loader.fetch({ read: () => this.#readValue(plan, get), ...plan }, signal))();
       const askedMs = near === undefined ? this.#driver.nowMs() : 0;
-      const reply = near ?? (isDown ? undefined : await unlessAborted(this.#read(plan, get), signal));
+      const read = near ?? (isDown ? undefined : await unlessAborted(this.#read(plan, get), signal));
+      const standIn = isUnreachable(read) ? grace : undefined;
+      const reply = this.#inGrace(standIn, key, plan) ?? read;
       plan.stats.read(isHit(reply));
       if (!isHit(reply)) {
         const spentMs = spentOn(
@@ -165,10 +177,10 @@ export class ReadThrough {
           { tookMs: this.#driver.nowMs() - askedMs, isInBurst: core.queued > 0 },
           plan,
         );
-        return (await this.#fetch({ ...plan, spentMs }, get, signal))();
+        return (await this.#fetch({ ...plan, spentMs, grace: standIn }, get, signal))();
       }
       plan.onHit?.();
-      if (isDueToRenew(reply, this.#driver.wallMs)) this.#loader.renewals.start(plan);
+      if (isDueToRenew(reply, this.#driver.wallMs)) this.#loader.renewals.start({ ...plan, grace: standIn });
       return this.#valueOf(reply);
     } finally {
       inFlight.end();
@@ -182,6 +194,13 @@ export class ReadThrough {
     try {
       const askedMs = this.#driver.nowMs();
       const replies = await this.#readList(list, limits);
+      const unreachable = new Set<string>();
+      for (let index = 0; limits.grace !== undefined && index < replies.length; index++) {
+        if (!isUnreachable(replies[index])) continue;
+        const key = list.keys[index]!;
+        unreachable.add(key);
+        replies[index] = this.#inGrace(limits.grace, key, list) ?? replies[index];
+      }
       const read = { tookMs: this.#driver.nowMs() - askedMs, isInBurst: true };
       // A bulk read fails only after a whole timeout without progress, wherever it has waited.
       const isPatient = list.isPatient === true && !replies.some((reply) => reply instanceof CacheError);
@@ -201,14 +220,14 @@ export class ReadThrough {
       });
       if (spentMsOfMisses.size === 0) list.onHit?.();
       if (spentMsOfMisses.size + due.length === 0) return values;
-      const copies = await this.#fetchList(list, { spentMsOfMisses, due }, limits);
+      const copies = await this.#fetchList(list, { spentMsOfMisses, due, unreachable }, limits);
       return values.map((value, index) => (isHit(replies[index]) ? value : copies.get(list.keys[index]!)!()));
     } finally {
       inFlight.end();
     }
   }
 
-  async #readList(list: ListPlan, { signal, get, local }: ListLimits): Promise<readonly Read[]> {
+  async #readList(list: ListPlan, { signal, get, local }: ListLimits): Promise<Read[]> {
     const { keys, timeoutMs, isPatient } = list;
     const replies: Read[] = [...local];
     const asked: number[] = [];
@@ -226,8 +245,8 @@ export class ReadThrough {
   /** Fetches the keys that missed, and starts the refresh of those that are due. One load serves both. */
   async #fetchList(
     list: ListPlan,
-    { spentMsOfMisses, due }: { spentMsOfMisses: ReadonlyMap<string, number>; due: readonly string[] },
-    { signal, get }: ListLimits,
+    { spentMsOfMisses, due, unreachable }: ListNeeds,
+    { signal, get, grace }: ListLimits,
   ): Promise<ReadonlyMap<string, Copy>> {
     const [load, bulk] = [this.#loader.batchOf(list), new BulkRequests(this.#runner)];
     const {
@@ -246,6 +265,7 @@ export class ReadThrough {
       spentMs,
       load,
       bulk,
+      grace: unreachable.has(key) ? grace : undefined,
       tags,
       timeoutMs,
       isPatient,
@@ -275,6 +295,14 @@ export class ReadThrough {
       await bulk.answered;
       await nextTurn();
     }
+  }
+
+  #inGrace(grace: Grace | undefined, key: string, { stats }: CallPlan): NearHit | undefined {
+    const hit = grace?.find(key);
+    if (hit === undefined) return undefined;
+    stats.nearHit();
+    if (hit.expiresAt > 0 && freshUntil(hit) <= this.#driver.wallMs()) stats.count("stale");
+    return hit;
   }
 
   /** Fetches a key whose read has missed. */
@@ -357,6 +385,12 @@ function stepOf(request: CallRequest, tags: readonly number[]): Step {
 /** Whether a key's replicas have not answered. Without any reachable node, calls fail at once anyway. */
 function isOutage(error: unknown): boolean {
   return error instanceof CacheError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_NO_QUORUM");
+}
+
+function isUnreachable(read: Read): boolean {
+  return (
+    read === undefined || isOutage(read) || (read instanceof CacheError && read.code === "ERR_UNREACHABLE")
+  );
 }
 
 /**

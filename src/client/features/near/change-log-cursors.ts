@@ -36,13 +36,23 @@ export class ChangeLogCursors {
    * @param begunMs when the read began
    */
   sourceOf(address: string, begunMs: number): Source | undefined {
-    const node = this.#nodes.get(address);
-    if (node === undefined) {
-      const source = { currentMs: Number.NEGATIVE_INFINITY, heardMs: Number.POSITIVE_INFINITY };
-      this.#nodes.set(address, { source, term: 0, next: 0, isAsked: false });
-      return undefined;
-    }
-    return node.source.heardMs < begunMs ? node.source : undefined;
+    const source = this.follow(address);
+    return source.heardMs < begunMs ? source : undefined;
+  }
+
+  /** Includes the node in the polls from now on. */
+  follow(address: string): Source {
+    const known = this.#nodes.get(address);
+    if (known !== undefined) return known.source;
+    const source = { currentMs: Number.NEGATIVE_INFINITY, heardMs: Number.POSITIVE_INFINITY };
+    this.#nodes.set(address, { source, term: 0, next: 0, isAsked: false });
+    return source;
+  }
+
+  /** Whether the node has reported all changes up to a later time than this. */
+  isCurrentAfter(address: string | undefined, atMs: number): boolean {
+    const node = address === undefined ? undefined : this.#nodes.get(address);
+    return node !== undefined && node.source.currentMs > atMs;
   }
 
   /** Returns the polls to send now. The caller must report each result to {@link told} or {@link failed}. */

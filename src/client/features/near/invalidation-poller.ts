@@ -22,6 +22,9 @@ const IDLE_MS_MAX = 30_000;
  */
 const BEST_EFFORT: Waiter = { priority: "urgent", settle: () => {} };
 
+/** The near cache keeps the result of every read. */
+const BACKGROUND_READ: Waiter = { priority: "bulk", settle: () => {} };
+
 export interface InvalidationPollerPorts {
   nowMs(): number;
   ringId(): RingId | "";
@@ -31,6 +34,14 @@ export interface InvalidationPollerPorts {
   takeUsed(): ReadonlyMap<string, PackedKeys>;
   /** Invalidates the keys with these hashes, and the entries with these tags or prefixes. */
   changed(hashes: readonly number[], invalidated?: InvalidatedNames): void;
+  /** Set with a grace period. An outage can come at any time, so all nodes are then polled, also when idle. */
+  readonly grace?: GracePorts | undefined;
+}
+
+interface GracePorts {
+  addresses(): readonly string[];
+  /** Returns the keys that must be read again before polls of the node can confirm them. */
+  takeUnconfirmed(address: string): readonly string[];
 }
 
 export class InvalidationPoller {
@@ -63,18 +74,22 @@ export class InvalidationPoller {
     const { changes } = this;
     const ringId = this.#ports.ringId();
     const nowMs = this.#ports.nowMs();
-    if (this.#ports.wasUsed()) this.#usedMs = nowMs;
+    const { grace } = this.#ports;
+    if (this.#ports.wasUsed() || grace !== undefined) this.#usedMs = nowMs;
     if (ringId !== this.#ringId || nowMs - this.#usedMs > IDLE_MS_MAX) changes.clear();
     this.#ringId = ringId;
+    for (const address of grace?.addresses() ?? []) changes.follow(address);
     for (const [target, used] of this.#ports.takeUsed())
       for (const keys of used.take())
         this.#ports.call({ kind: "use", target, keys }, nowMs + PAUSE_MS_MAX, BEST_EFFORT);
     for (const { address, term, next } of changes.questions()) {
       const request = { kind: "follow", target: address, ringId, term, next } as const;
       const settle = (result: CallResult) => {
-        if (result instanceof CacheError || result.kind !== "followed") changes.failed(address);
-        else
-          this.#ports.changed(changes.told(address, result, nowMs, this.#ports.nowMs()), result.invalidated);
+        if (result instanceof CacheError || result.kind !== "followed") return changes.failed(address);
+        this.#ports.changed(changes.told(address, result, nowMs, this.#ports.nowMs()), result.invalidated);
+        if (result.status !== "current") return;
+        for (const key of grace?.takeUnconfirmed(address) ?? [])
+          this.#ports.call({ kind: "get", key, want: "entry" }, nowMs + PAUSE_MS_MAX, BACKGROUND_READ);
       };
       this.#ports.call(request, nowMs + PAUSE_MS_MAX, { priority: "urgent", settle });
     }

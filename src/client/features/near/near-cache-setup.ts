@@ -12,6 +12,10 @@ export function startNearCache(driver: ClientDriver): void {
   if (driver.near !== undefined || driver.isClosed) return;
   const { core, hashes, wallMs } = driver;
   const options = driver.options.near ?? NEAR_DEFAULTS;
+  const grace = {
+    addresses: () => core.view.members.map(({ address }) => address),
+    takeUnconfirmed: (address: string) => near.takeUnconfirmed(address),
+  };
   const follower = new InvalidationPoller(options.staleMs, {
     nowMs: monotonicMs,
     ringId: () => core.view.ringId,
@@ -19,6 +23,7 @@ export function startNearCache(driver: ClientDriver): void {
     wasUsed: () => near.wasUsed(),
     takeUsed: () => near.takeUsed(),
     changed: (...changes) => near.changed(...changes),
+    grace: options.graceMs === undefined ? undefined : grace,
   });
   const near: NearCache = new NearCache(options, hashes.hash32, fastMonotonicMs, {
     changes: follower.changes,

@@ -8,22 +8,37 @@
 // the key ended during a read, the read's result may be older than what that call saw or wrote. Such a result
 // is cached only if it replaces an entry of the same or an older version.
 //
+// Grace period: while a key's replicas cannot be reached, `getOrSet` takes an entry for `graceMs` after it was
+// last known to be current, unless it had lapsed while its node still answered polls. What `getOrSet` loads
+// meanwhile is kept for that use alone.
+//
 // Scan resistance: once half full, the cache admits a key only on its second read.
 
 import { LRUCache } from "lru-cache";
+import { CacheError } from "../../../base/errors.ts";
 import { slotOfKey } from "../../../base/hashing/hash.ts";
 import { NumberMap } from "../../../base/structures/number-map.ts";
 import { PackedKeys } from "../../../core/eviction/packed-keys.ts";
 import type { GetReply, InvalidatedNames } from "../../../core/messages/replies.ts";
 import { REQUEST_KINDS } from "../../../core/requests/request-kinds.ts";
-import { freshUntil } from "../../../core/shared/entry-metadata.ts";
+import { freshUntil, isNegativeOrPlaceholder } from "../../../core/shared/entry-metadata.ts";
 import type { CallRequest } from "../../core/contract/state-machine-types.ts";
+import type { Subject } from "../../core/order/call-order.ts";
 import type { NearOptions } from "../../driver/client-settings.ts";
-import type { NearGetOptions, NearHit, NearLayer, NearSize } from "../../driver/near-layer.ts";
+import type {
+  KeepLoaded,
+  NearGetOptions,
+  NearHit,
+  NearLayer,
+  NearSize,
+  NearValue,
+} from "../../driver/near-layer.ts";
 import type { CallResult, Waiter } from "../../driver/waiters.ts";
+import { isTransient } from "../../order/removal-repeater.ts";
 import { type Decode, decodeValue } from "../../values/value-codec.ts";
 import type { ChangeLogCursors, Source } from "./change-log-cursors.ts";
 import { copyBytesOf, copyOf } from "./deep-copy.ts";
+import { RecentCalls } from "./recent-calls.ts";
 import { RecentInvalidations } from "./recent-invalidations.ts";
 
 /** The memory overhead of a near cache entry, in addition to its key and value. */
@@ -41,10 +56,10 @@ const USED_MS = 100;
 const REPORT_MS = 1_000;
 /** The most keys in one usage report. Further keys are reported when they are next served. */
 const USED_KEYS_MAX = 16_384;
+/** The most keys that wait to be read again. Further ones get no grace period once they have lapsed. */
+const UNCONFIRMED_MAX = 16_384;
 /** How many key hashes are remembered, so that a half-full near cache can recognise a key's second read. */
 const SEEN_MAX = 65_536;
-/** The most keys whose last read or write time is tracked. At the limit, the older half is dropped. */
-const CALLED_MAX = 10_000;
 
 export interface Following {
   readonly changes: ChangeLogCursors;
@@ -66,6 +81,8 @@ interface NearEntry {
   readonly endsMs: number | undefined;
   /** When the read that fetched the value began, in whole ms: V8 stores integers more compactly. */
   readonly begunMs: number;
+  /** Whether this process loaded the value in an outage, so that the cluster does not have it. */
+  readonly isLocal: boolean;
   /** The decoded value, kept if it is plain data that is cheap to copy. Otherwise each read decodes it. */
   value: unknown;
   /** The heap that `value` takes or would take; 0 until the first hit has decoded it. */
@@ -79,13 +96,7 @@ interface NearEntry {
 /** What was true when a read began, and the node that answered it. */
 interface Read extends Pick<NearEntry, "begunMs" | "checkedUpTo"> {
   readonly address: string | undefined;
-}
-
-interface Called {
-  /** The number of this client's writes to the key that are in flight. */
-  writes: number;
-  /** When the last read or write of the key ended. */
-  endedMs: number;
+  readonly isLocal?: boolean;
 }
 
 /** The in-process cache of recently read values. Its client's writes invalidate it. Times are monotonic. */
@@ -97,15 +108,12 @@ export class NearCache implements NearLayer {
   readonly #byHash = new NumberMap<string>();
   readonly #options: NearOptions;
   readonly #nowMs: () => number;
-  /** The recent calls of each key, ordered by `endedMs`. */
-  readonly #called = new Map<string, Called>();
-  /** Reads that began before this time are not cached: they may have overlapped a write or a clear. */
-  #floorMs = Number.NEGATIVE_INFINITY;
-  /** The number of `clear` requests in flight. Nothing is cached while there are any. */
-  #clearsInFlight = 0;
+  readonly #calls: RecentCalls;
   readonly #seen = new Uint32Array(SEEN_MAX);
   /** Keys that were served since {@link takeUsed}. */
   readonly #used = new Set<string>();
+  /** With a grace period: keys that were read before polls could confirm them. */
+  readonly #unconfirmed = new Set<string>();
   readonly #invalidations = new RecentInvalidations();
   #decodedBytes = 0;
   #wasUsed = false;
@@ -121,6 +129,7 @@ export class NearCache implements NearLayer {
     this.#hashOf = hashOf;
     this.#following = following;
     this.#nowMs = nowMs;
+    this.#calls = new RecentCalls(nowMs);
     this.#entries = new LRUCache({
       maxSize: options.bytesMax,
       sizeCalculation: entryBytes,
@@ -165,13 +174,49 @@ export class NearCache implements NearLayer {
     return byAddress;
   }
 
+  /** Returns the keys that polls of this node would confirm if they were read again now. */
+  takeUnconfirmed(address: string): readonly string[] {
+    const keys = [...this.#unconfirmed].filter((key) => this.#following?.firstOf(key) === address);
+    for (const key of keys) this.#unconfirmed.delete(key);
+    return keys.filter((key) => this.#entries.has(key));
+  }
+
   /** Returns the cached entry as a reply; `undefined` on a miss. */
   get(key: string): NearHit | undefined {
     const entry = this.#find(key);
-    if (entry === undefined) return undefined;
+    return entry && this.#hitOf(key, entry);
+  }
+
+  inGrace(key: string): NearHit | undefined {
+    const entry = this.#entries.get(key);
+    if (entry === undefined || this.#isInvalidated(key, entry)) return undefined;
+    const { staleMs, graceMs = 0 } = this.#options;
+    const following = this.#following;
+    const currentMs = currentMsOf(entry);
+    const keptMs = entry.expiresAt === 0 ? undefined : following?.untilMs(entry.expiresAt);
+    const hadLapsed = following?.changes.isCurrentAfter(following.firstOf(key), currentMs + staleMs) === true;
+    const isOver = this.#nowMs() >= Math.min(currentMs + graceMs, keptMs ?? Number.POSITIVE_INFINITY);
+    return hadLapsed || isOver ? undefined : this.#hitOf(key, entry);
+  }
+
+  loading(key: string): KeepLoaded {
+    const begunMs = this.#nowMs();
+    const load = { begunMs, checkedUpTo: this.#invalidations.count, address: undefined, isLocal: true };
+    return (loaded) => {
+      if (this.#calls.isWriting(key) || this.#calls.hasEndedSince(key, begunMs)) return;
+      // An earlier load of the key may still be running.
+      this.#calls.note(key, 0);
+      if (loaded === undefined) this.#entries.delete(key);
+      else this.#maybeKeep(key, loaded, load);
+    };
+  }
+
+  #hitOf(key: string, entry: NearEntry): NearHit {
     const { format, version, expiresAt } = entry;
-    const copy = (decode: Decode): unknown => this.#decodedCopy(key, entry, decode);
-    return { kind: "got", id: 0, found: true, format, value: bytesOf(entry), version, expiresAt, copy };
+    const value = bytesOf(entry);
+    const copy = (decode: Decode): unknown =>
+      isNegativeOrPlaceholder({ format, value }) ? undefined : this.#decodedCopy(key, entry, decode);
+    return { kind: "got", id: 0, found: true, format, value, version, expiresAt, copy };
   }
 
   /** Returns the decoded value, or `undefined` on a miss. Throws ERR_PROTOCOL for undecodable bytes. */
@@ -201,15 +246,14 @@ export class NearCache implements NearLayer {
 
   #find(key: string): NearEntry | undefined {
     const entry = this.#entries.peek(key);
-    if (entry === undefined) return undefined;
+    if (entry === undefined || entry.isLocal) return undefined;
     const nowMs = this.#nowMs();
-    const { begunMs, source, endsMs } = entry;
-    const currentMs = source === undefined ? begunMs : Math.max(begunMs, source.currentMs);
+    const { source, endsMs } = entry;
     const isOver = (endsMs !== undefined && nowMs >= endsMs) || this.#isInvalidated(key, entry);
-    if (isOver || nowMs - currentMs >= this.#options.staleMs) {
+    if (isOver || nowMs - currentMsOf(entry) >= this.#options.staleMs) {
       // Keep a stale entry if its node is polled, because the next poll may confirm it. An ended TTL or an
-      // invalidation is final.
-      if (isOver || source === undefined) this.#entries.delete(key);
+      // invalidation is final. An outage may still need any of them, or the value's stale period.
+      if (!this.#hasGrace() && (isOver || source === undefined)) this.#entries.delete(key);
       return undefined;
     }
     if (nowMs - entry.usedMs > USED_MS) {
@@ -222,6 +266,10 @@ export class NearCache implements NearLayer {
     }
     this.#wasUsed = true;
     return entry;
+  }
+
+  #hasGrace(): boolean {
+    return this.#options.graceMs !== undefined;
   }
 
   #isInvalidated(key: string, entry: NearEntry): boolean {
@@ -256,20 +304,34 @@ export class NearCache implements NearLayer {
         const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
         return keys.reduce((outer, each) => this.#writing(each, outer), waiter);
       }
-      // A `claim` (from `getOrSet`) may see a newer value than the cached one, so treat it like a write.
       case "claim":
-        return this.#writing(request.key, waiter);
+        return this.#claiming(request.key, waiter);
       default:
-        // The rule also covers the reads that are in flight when the invalidation ends.
-        if ("prefixes" in request) return follow(waiter, () => this.#invalidations.add(request));
-        return REQUEST_KINDS[request.kind].changesAnyKey ? this.#clearing(waiter) : waiter;
+        if (!("prefixes" in request))
+          return REQUEST_KINDS[request.kind].changesAnyKey ? this.#clearing(waiter) : waiter;
+        // The rule also covers the reads that are in flight when the invalidation ends. Until a repeat has
+        // succeeded, the client hides the older entries, and those loaded since may stay.
+        return follow(waiter, (result) => {
+          const isTriedAgain = "isRepeat" in request && result instanceof CacheError && isTransient(result);
+          if (!isTriedAgain) this.#invalidations.add(request);
+        });
+    }
+  }
+
+  changing({ access, key, tags }: Subject): void {
+    if (!this.#hasGrace()) return;
+    if (access === "invalidate") this.#invalidations.add({ tags, prefixes: [] });
+    else if (access === "clear") this.#invalidations.add({ tags: [], prefixes: [key] });
+    else if (access !== "none") {
+      this.#entries.delete(key);
+      this.#calls.note(key, 0);
     }
   }
 
   /** Invalidates all keys, and the reads in flight. */
   clear(): void {
     this.#entries.clear();
-    this.#floorMs = this.#nowMs();
+    this.#calls.noteAll();
   }
 
   /** Invalidates the keys with these hashes, and the entries with these tags or prefixes. */
@@ -283,21 +345,24 @@ export class NearCache implements NearLayer {
 
   #read(key: string, reply: GetReply, read: Read): void {
     const before = this.#entries.peek(key);
-    const called = this.#called.get(key);
-    const isAlone = read.begunMs > Math.max(this.#floorMs, called?.endedMs ?? Number.NEGATIVE_INFINITY);
-    const isWriting = this.#clearsInFlight > 0 || (called !== undefined && called.writes > 0);
-    this.#ended(key, 0);
-    if (!reply.found) this.#entries.delete(key);
-    if (!reply.found || isWriting) return;
-    if (!isAlone && (before === undefined || reply.version < before.version)) return;
-    const hash = this.#hashOf(key);
-    if (before !== undefined || this.#admits(hash)) this.#keep(key, hash, reply, read);
+    const isAlone = !this.#calls.hasEndedSince(key, read.begunMs);
+    this.#calls.note(key, 0);
+    // The version of a local value says nothing about its order among the cluster's.
+    const replacesLocal = before?.isLocal === true;
+    if (!reply.found || replacesLocal) this.#entries.delete(key);
+    if (!reply.found || this.#calls.isWriting(key)) return;
+    if (isAlone || (before !== undefined && !replacesLocal && reply.version >= before.version))
+      this.#maybeKeep(key, reply, read);
   }
 
-  #keep(key: string, hash: number, reply: GetReply, { begunMs, checkedUpTo, address }: Read): void {
+  #maybeKeep(key: string, reply: NearValue, { begunMs, checkedUpTo, address, isLocal = false }: Read): void {
+    const hash = this.#hashOf(key);
+    if (!this.#entries.has(key) && !this.#admits(hash)) return;
     const following = this.#following;
     const isFirst = address !== undefined && following?.firstOf(key) === address;
     const source = isFirst ? following?.changes.sourceOf(address, begunMs) : undefined;
+    const needsConfirming = source === undefined && !isLocal && this.#hasGrace();
+    if (needsConfirming && this.#unconfirmed.size < UNCONFIRMED_MAX) this.#unconfirmed.add(key);
     const other = this.#byHash.get(hash);
     if (other !== undefined && other !== key) this.#entries.delete(other);
     this.#wasUsed = true;
@@ -311,6 +376,7 @@ export class NearCache implements NearLayer {
       source,
       endsMs: expiresAt === 0 ? undefined : this.#endsMs(reply),
       begunMs: wholeMs,
+      isLocal,
       value: undefined,
       valueBytes: 0,
       checkedUpTo,
@@ -320,7 +386,7 @@ export class NearCache implements NearLayer {
     if (this.#entries.set(key, entry).has(key)) this.#byHash.set(hash, key);
   }
 
-  #endsMs(reply: GetReply): number {
+  #endsMs(reply: NearValue): number {
     return this.#following?.untilMs(freshUntil(reply)) ?? Number.POSITIVE_INFINITY;
   }
 
@@ -334,35 +400,32 @@ export class NearCache implements NearLayer {
 
   #writing(key: string, waiter: Waiter): Waiter {
     this.#entries.delete(key);
-    this.#ended(key, 1);
-    return follow(waiter, () => this.#ended(key, -1));
+    this.#calls.note(key, 1);
+    return follow(waiter, () => this.#calls.note(key, -1));
   }
 
-  /** Records that a read of the key ended (`writes` is 0), or that a write began (1) or ended (-1). */
-  #ended(key: string, writes: -1 | 0 | 1): void {
-    const called = this.#called.get(key) ?? { writes: 0, endedMs: 0 };
-    called.writes += writes;
-    called.endedMs = this.#nowMs();
-    this.#called.delete(key);
-    this.#called.set(key, called);
-    if (this.#called.size <= CALLED_MAX) return;
-    let left = CALLED_MAX / 2;
-    for (const [other, { writes: open, endedMs }] of this.#called) {
-      if (left-- === 0) return;
-      if (open > 0) continue;
-      this.#called.delete(other);
-      this.#floorMs = Math.max(this.#floorMs, endedMs);
-    }
+  /** The answer to a `claim` (from `getOrSet`) may have a newer value than the cached one. */
+  #claiming(key: string, waiter: Waiter): Waiter {
+    return follow(waiter, (result) => {
+      if (result === undefined || result instanceof Error) return;
+      this.#entries.delete(key);
+      this.#calls.note(key, 0);
+    });
   }
 
   #clearing(waiter: Waiter): Waiter {
     this.#entries.clear();
-    this.#clearsInFlight++;
+    this.#calls.clearsInFlight++;
     return follow(waiter, () => {
-      this.#clearsInFlight--;
-      this.#floorMs = this.#nowMs();
+      this.#calls.clearsInFlight--;
+      this.#calls.noteAll();
     });
   }
+}
+
+/** The last time at which the entry is known to have been current. */
+function currentMsOf({ begunMs, source }: NearEntry): number {
+  return source === undefined ? begunMs : Math.max(begunMs, source.currentMs);
 }
 
 /** Copies a value for storage, because the bytes may be a view that keeps a whole frame alive. */
