@@ -11,7 +11,7 @@ export interface NearLayer {
   sizeOf(prefix: string): NearSize;
   get(key: string): NearHit | undefined;
   value(key: string, decode: Decode): unknown;
-  /** Returns the entry that `getOrSet` may use while the key's replicas cannot be reached. It may be stale. */
+  /** Returns the entry, perhaps stale, that `getOrSet` may use while the key's replicas are down. */
   inGrace(key: string): NearHit | undefined;
   /** Call it when a load begins in an outage. Its result is kept unless another call on the key overlaps. */
   loading(key: string): KeepLoaded;

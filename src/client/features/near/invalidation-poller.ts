@@ -34,7 +34,7 @@ export interface InvalidationPollerPorts {
   takeUsed(): ReadonlyMap<string, PackedKeys>;
   /** Invalidates the keys with these hashes, and the entries with these tags or prefixes. */
   changed(hashes: readonly number[], invalidated?: InvalidatedNames): void;
-  /** Set with a grace period. An outage can come at any time, so all nodes are then polled, also when idle. */
+  /** Set with a grace period. An outage can come at any time, so all nodes are always polled. */
   readonly grace?: GracePorts | undefined;
 }
 

@@ -8,9 +8,9 @@
 // the key ended during a read, the read's result may be older than what that call saw or wrote. Such a result
 // is cached only if it replaces an entry of the same or an older version.
 //
-// Grace period: while a key's replicas cannot be reached, `getOrSet` takes an entry for `graceMs` after it was
-// last known to be current, unless it had lapsed while its node still answered polls. What `getOrSet` loads
-// meanwhile is kept for that use alone.
+// Grace period: while a key's replicas cannot be reached, `getOrSet` takes an entry for `graceMs` after it
+// was last known to be current, unless it had lapsed while its node still answered polls. What `getOrSet`
+// loads meanwhile is kept for that use alone.
 //
 // Scan resistance: once half full, the cache admits a key only on its second read.
 
