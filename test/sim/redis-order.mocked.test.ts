@@ -4,6 +4,7 @@ import { EventEmitter } from "node:events";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { WORKLOADS, type Workload } from "../../bench/production/workloads.ts";
 import { Prng } from "../../src/base/hashing/prng.ts";
+import { WHOLE_IF_SMALL } from "../../src/core/collections/selection.ts";
 import type { Call } from "../../src/redis/calls/command-call.ts";
 import type { Answer } from "../../src/redis/keyspace/keyspace.ts";
 import { type Claim, CommandOrder } from "../../src/redis/order/command-order.ts";
@@ -59,7 +60,11 @@ const MUTANTS: readonly [name: string, isUnordered: boolean, Mutant, RegExp][] =
     ({ keyspace }) => {
       const get = keyspace.get.bind(keyspace);
       keyspace.get = (key, want, waiter) =>
-        get(key, typeof want === "string" || want.length === 0 ? want : "value", waiter);
+        get(
+          key,
+          typeof want === "string" || want.length === 0 || want === WHOLE_IF_SMALL ? want : "value",
+          waiter,
+        );
     },
     /hash went back in time/,
   ],
@@ -467,6 +472,94 @@ function portWithLimits(isUnordered: boolean): SimulatedConnections {
   };
   return port;
 }
+
+const MIXED: readonly (readonly string[])[][] = [
+  ...[
+    "set a 1",
+    "incr a",
+    "get a",
+    "del a b",
+    "setnx b 2",
+    "sadd a m",
+    "mget a b",
+    "set a 1 ex 0",
+    "rename a b",
+    "publish c m",
+  ].map((line) => [line.split(" ")]),
+  [["multi"], ["incr", "a"], ["sadd", "a", "m"], ["get", "b"], ["exec"]],
+  [["multi"], ["incr", "a"], ["setrange", "b", "2000000", "v"], ["exec"]],
+  [["setrange", "b", "2000000", "v"]],
+  [["eval", COUNT, "1", "a"]],
+  [["eval", "redis.call('set', ARGV[1], 7) return redis.call('get', 'a')", "0", "b"]],
+  [["eval", "redis.call('set', KEYS[1], 8) error('undone')", "1", "b"]],
+];
+
+test.each([
+  ["default", false],
+  ["unordered", true],
+])(
+  "In the %s mode, an error or a limit of one command leaves the others of its backlog alone",
+  async (_, isUnordered) => {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+      const chance = new Prng(seed);
+      const kinds = MIXED.filter(() => chance.chance(0.7));
+      const commands = Array.from({ length: 60 }, () => chance.pick(kinds)!).flat();
+      const [pipelined, single] = [1, 2].map(
+        () => new SimulatedConnections(chance, { isUnordered, delay: () => chance.float() }),
+      );
+      const redis = single!.connect();
+      let expected = "";
+      for (const command of commands) expected += await single!.finish(send(redis, command));
+
+      expect(await pipelined!.finish(send(pipelined!.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
+    }
+  },
+);
+
+test("A backlog whose commits all conflict runs one command at a time, and fails none", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const write = port.keyspace.write.bind(port.keyspace);
+  port.keyspace.write = (key, change, waiter) =>
+    change.type === "commit"
+      ? waiter.settle({ kind: "written", id: 0, outcome: false })
+      : write(key, change, waiter);
+  const commands = Array.from({ length: 20 }, (_, index) => ["incr", `k${index % 10}`]);
+
+  expect(await port.finish(send(port.connect(), ...commands))).toBe(
+    ":1\r\n".repeat(10) + ":2\r\n".repeat(10),
+  );
+});
+
+test("The backlogs of four connections share one commit when they have a key in common", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const backlogOf = (name: string) =>
+    Array.from({ length: 10 }, (_, index) => ["incr", index === 5 ? "popular" : name]);
+
+  await port.finish(Promise.all([..."abcd"].map((name) => send(port.connect(), ...backlogOf(name)))));
+
+  expect(port.keyspace.rounds.writes).toBeLessThanOrEqual(2);
+  expect(await port.finish(send(port.connect(), ["get", "popular"]))).toBe("$1\r\n4\r\n");
+});
+
+test.each([["get k"], ["set k v"], ["ping"]])(
+  "PUBLISH does not hold up %s while a node is late with its count",
+  async (line) => {
+    const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+    port.ports.services.listeners.receiversElsewhere = () =>
+      new Promise((resolve) => port.queue.after(400, () => resolve(0)));
+
+    await port.finish(
+      send(
+        port.connect(),
+        ...Array(5)
+          .fill([["publish", "c", "m"], line.split(" ")])
+          .flat(),
+      ),
+    );
+
+    expect(port.queue.nowMs).toBeLessThan(800);
+  },
+);
 
 test("SETs of 40 kB under one hash tag are stored singly in the unordered mode", async () => {
   const port = new SimulatedConnections(new Prng(1), { isUnordered: true, delay: () => 1 });

@@ -9,7 +9,8 @@
 // An operation that finds a prepared value follows these rules:
 // 1. A read looks up the record. Without one the transaction is undecided, and the read returns the old
 //    value. If either value was invalidated, the read aborts the transaction, which could only have committed
-//    before that. If a `clear` may have removed the record, the read fails, and is retried.
+//    before that. If a `clear` may have removed the record, the read fails, and is retried. A key that the
+//    transaction only reads has the same value either way, and needs no lookup.
 // 2. A conditional write waits for the decision. After `ABORT_AFTER_MS` a replica of the key forces it: it
 //    writes "aborted" to the record, or learns the existing outcome.
 // 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
@@ -227,8 +228,14 @@ export class CommitParticipant implements PreparedValues {
       if (isInvalidated) this.end(prepared.record, outcome === "committed", [entry.key], at);
       then(visible && { entry: visible, isInvalidated }, at);
     };
+    const before = { ...entry, ...prepared.before };
+    const isOpen =
+      this.#open.has(prepared.record) && !this.#isLost(prepared.record, prepared.preparedMs, now);
+    if (prepared.after === prepared.before && isOpen && !this.#isInvalidated(before)) {
+      then({ entry: before, isUndecided: true }, now);
+      return;
+    }
     this.readRecord(prepared.record, now, (record, at, cleared = 0) => {
-      const before = { ...entry, ...prepared.before };
       const verdict = judgeIntent({
         record,
         mayBeExpired: this.#isLost(prepared.record, prepared.preparedMs, at),

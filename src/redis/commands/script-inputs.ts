@@ -36,6 +36,8 @@ const TOO_LARGE = localFailure(
 /** Never sent, because a torn transaction runs again. */
 const TORN = new ErrorReply("BUSY A collection changed while the script read it");
 
+const LISTS_KEYS = localFailure("ERR_UNSUPPORTED", "A listing would miss the earlier writes of its batch");
+
 /** The inputs of one EVAL. Its methods return an error if a read fails or the inputs are too large. */
 export class ScriptInputs {
   readonly entries = new Map<string, ViewedEntry>();
@@ -91,6 +93,8 @@ export class ScriptInputs {
     await Promise.all(parts.map(fetchPart));
     if (view.failure !== undefined) return errorOf(view.failure, false);
     if (view.isTorn) return TORN;
+    if (listings.length > 0 && this.#context.series !== undefined)
+      return errorOf(view.fail(LISTS_KEYS), false);
     for (const listing of listings) {
       await this.#list(listing);
       if (this.#listedBytes > ENTRIES_BYTES_MAX)

@@ -375,7 +375,8 @@ export class Connection implements SessionOutput, CallListener, Checked {
   /** Client-side caching must record each read and write. */
   #mayLeadBatch({ call, claim, isBatched, runsAlone }: Step): boolean {
     if (claim === ALONE || isBatched || runsAlone || call.inputEnd <= this.#outageBytes) return false;
-    return this.session.tracking === undefined && !this.#isDismissed && commandsOf(call).some(mayWrite);
+    if (this.#isDismissed || this.#presence.isAbandoned) return false;
+    return this.session.tracking === undefined && commandsOf(call).some(mayWrite);
   }
 
   #maybeAdmitNext(): boolean {

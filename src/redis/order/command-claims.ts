@@ -5,6 +5,7 @@
 //   other read of keys                       holds its keys' lanes      holds its hash tags' lanes
 //   write of keys                            exclusive                  holds its hash tags' lanes
 //   script that names all its keys           exclusive                  holds its hash tags' lanes
+//   other script                             exclusive                  exclusive
 //   EXEC that names all its keys             exclusive                  holds its hash tags' lanes
 //   PUBLISH                                  waits for all before it    waits for all before it
 //   anything else, such as PING or WATCH     alone                      alone
@@ -18,6 +19,8 @@ import type { Claim } from "./command-order.ts";
 
 export const ALONE: Claim = { kind: "alone" };
 const EXCLUSIVE: Claim = { kind: "exclusive" };
+/** For a script that may touch keys that it does not name. */
+export const ANY_KEYS: Claim = { kind: "exclusive" };
 const MESSAGE: Claim = { kind: "message" };
 /** For MULTI, and for a request that is refused or only queued. */
 export const NO_KEYS: Claim = { kind: "lanes", names: [], isShared: false };
@@ -37,9 +40,12 @@ export function commandClaim(command: Queued, isLookup: boolean, rules: ClaimRul
   const { spec } = command;
   if (spec.name === "multi") return NO_KEYS;
   if (spec.name === "publish" || spec.name === "spublish") return MESSAGE;
-  if (rules.isUnordered || (spec.isReadOnly && !isScript(spec)))
-    return claimOfKeys(keysOf(command, rules), isLookup, rules);
-  return spec.hasOneKey || keysOf(command, rules).length > 0 ? EXCLUSIVE : ALONE;
+  if (!rules.isUnordered && spec.hasOneKey && !spec.isReadOnly) return EXCLUSIVE;
+  const keys = keysOf(command, rules);
+  if (keys.length === 0) return spec.name.startsWith("eval") ? ANY_KEYS : ALONE;
+  return rules.isUnordered || (spec.isReadOnly && !isScript(spec))
+    ? claimOfKeys(keys, isLookup, rules)
+    : EXCLUSIVE;
 }
 
 export function transactionClaim(
@@ -48,12 +54,11 @@ export function transactionClaim(
 ): Claim {
   if (isBroken || watched.size > 0 || bytes > TRANSACTION_BYTES_MAX) return ALONE;
   const keys = queue.map((command) => keysOf(command, rules));
-  if (keys.some(({ length }) => length === 0)) return ALONE;
+  if (keys.length === 0 || keys.some(({ length }) => length === 0)) return ALONE;
   return rules.isUnordered ? claimOfKeys(keys.flat(), false, rules) : EXCLUSIVE;
 }
 
 function claimOfKeys(keys: readonly string[], isShared: boolean, { isUnordered }: ClaimRules): Claim {
-  if (keys.length === 0) return ALONE;
   const names = isUnordered ? keys.map(hashTagOf) : keys;
   return { kind: "lanes", names: names.length === 1 ? names : [...new Set(names)], isShared };
 }

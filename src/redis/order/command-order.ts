@@ -14,9 +14,9 @@
 import { assert } from "../../base/assert.ts";
 
 export type Claim =
-  /** The command may touch any key, or change the session. */
+  /** The command may change the session, or act on a whole database. */
   | { readonly kind: "alone" }
-  /** The command touches only the keys that it names. */
+  /** The command only reads and writes keys. */
   | { readonly kind: "exclusive" }
   /** The command sends a message as it starts, and then only waits for the number of receivers. */
   | { readonly kind: "message" }

@@ -9,6 +9,8 @@
 // 3. After a conflict, the groups of all nodes take turns. After one during a turn, they also reserve their
 //    keys against single writes. That only saves attempts: the commit still checks what was read.
 
+import { WHOLE_IF_SMALL } from "../../core/collections/selection.ts";
+import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import { monotonicMs } from "../../io/time/clock.ts";
 import { attempt, type Outcome } from "../atomic/optimistic-commit.ts";
 import { prefetch } from "../atomic/prefetch.ts";
@@ -17,11 +19,19 @@ import { runHandler } from "../calls/run-handler.ts";
 import { GuardedKeyspace } from "../failover/guarded-keyspace.ts";
 import { asMaybeApplied } from "../keyspace/fan-out.ts";
 import { release, reserve } from "../keyspace/key-reservations.ts";
-import type { Keyspace } from "../keyspace/keyspace.ts";
+import { type Keyspace, selectionIn } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
 import { errorOf, localFailure } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
-import { BATCH_BYTES_MAX, BATCH_KEYS_MAX, type Batch, bytesOf, findBatch, type Step } from "./backlog.ts";
+import {
+  BATCH_BYTES_MAX,
+  BATCH_KEYS_MAX,
+  type Batch,
+  bytesOf,
+  COMMAND_BYTES_MAX,
+  findBatch,
+  type Step,
+} from "./backlog.ts";
 import { runOnView } from "./batch-runner.ts";
 
 const ATTEMPTS_MAX = 5;
@@ -39,8 +49,8 @@ interface Job extends Batch {
   end(): void;
 }
 
-/** `undefined` if the commands must be chosen again, without those that are now marked to run alone. */
-type Replies = ReadonlyMap<Step, Reply> | undefined;
+/** The commands that have none are chosen again. */
+type Replies = ReadonlyMap<Step, Reply>;
 
 export class BacklogCommits {
   readonly #services: Services;
@@ -70,7 +80,7 @@ export class BacklogCommits {
   maybeBatch(first: Step, followers: Iterable<Step>, context: Context): Batch | undefined {
     const batch = findBatch(first, followers, {
       database: context.session.database,
-      sizeOf: this.#services.localSize,
+      sizeOf: (key) => this.#sizeOf(key),
       allowsPlainWrites: this.#allowsPlainWrites(),
       demandOn: (keys) =>
         keys.some((key) => this.#groups.has(key)) ? 0 : Math.max(1, this.#groupCount - GROUPS_MAX),
@@ -83,6 +93,14 @@ export class BacklogCommits {
       return undefined;
     };
     return batch;
+  }
+
+  /** Of a large collection, a transaction reads and writes only parts. */
+  #sizeOf(key: string): number | undefined {
+    const { keyspace, localSize } = this.#services;
+    const size = localSize(key);
+    if (size === undefined || size <= COMMAND_BYTES_MAX || !keyspace.view.allSpeak(PROTOCOL_3)) return size;
+    return keyspace.guess(key, WHOLE_IF_SMALL)?.value.length ?? size;
   }
 
   #add(job: Job): void {
@@ -136,7 +154,7 @@ export class BacklogCommits {
     };
     for (let round = 0; round < ATTEMPTS_MAX; round++) {
       const nowMs = monotonicMs();
-      const takesTurn = keys.length > 1 && nowMs < this.#turnsUntilMs;
+      const takesTurn = keys.length !== 1 && nowMs < this.#turnsUntilMs;
       const reserves = takesTurn ? nowMs < this.#reservesUntilMs : round > 0;
       const turn = await reserve(keyspace, takesTurn ? [TURN] : []);
       // Only one group has the turn, so it needs no order to avoid deadlock.
@@ -147,7 +165,7 @@ export class BacklogCommits {
       // A commit ends the reservations of its keys.
       release(keyspace, [...reserved.filter((key) => outcome.kind !== "done" || !used.has(key)), ...turn]);
       if (outcome.kind !== "conflict") return outcome;
-      if (keys.length > 1) this.#turnsUntilMs = monotonicMs() + PRECAUTION_MS;
+      if (keys.length !== 1) this.#turnsUntilMs = monotonicMs() + PRECAUTION_MS;
       if (takesTurn) this.#reservesUntilMs = this.#turnsUntilMs;
     }
     return { kind: "busy" };
@@ -165,8 +183,10 @@ export class BacklogCommits {
     return {
       isPrivateView: false,
       get(key, want, waiter, read) {
-        const guess = read === undefined ? keyspace.guess(key) : undefined;
-        if (guess === undefined) guarded.get(key, want, waiter, read);
+        const guess = read === undefined ? keyspace.guess(key, selectionIn(want)) : undefined;
+        // A large value must wait for room (`read-allowance.ts`).
+        if (guess === undefined || guess.value.length > COMMAND_BYTES_MAX)
+          guarded.get(key, want, waiter, read);
         else waiter.settle(guess);
       },
       write: (key, change, waiter) => guarded.write(key, change, waiter),
@@ -200,7 +220,7 @@ async function run(
     step.runsAlone = true;
     bytes = 0;
   }
-  if (!isLoaded || jobs.some(({ steps }) => steps.some((step) => step.runsAlone))) return undefined;
+  if (!isLoaded || jobs.some(({ steps }) => steps.some((step) => step.runsAlone))) return new Map();
   return runOnView(jobs, view, frozen.services);
 }
 
@@ -209,7 +229,7 @@ function settle({ steps, end }: Job, outcome: Outcome<Replies>): void {
   const replies = outcome.kind === "done" ? outcome.result : undefined;
   for (const step of steps) {
     if (outcome.kind !== "done" && !isUncertain) step.runsAlone = true;
-    step.isBatched = isUncertain || replies !== undefined;
+    step.isBatched = isUncertain || replies?.has(step) === true;
     // A message is published in its own turn, after the commit.
     if (!step.isBatched || step.claim.kind === "message") continue;
     // Even a read fails, because it could now see a write that was sent after it.

@@ -7,7 +7,7 @@
 import type { Call } from "../calls/command-call.ts";
 import type { Handler } from "../calls/command-context.ts";
 import { keysOf, mayWrite } from "../commands/transactions.ts";
-import { ALONE } from "../order/command-claims.ts";
+import { ALONE, ANY_KEYS } from "../order/command-claims.ts";
 import type { Claim } from "../order/command-order.ts";
 import type { Queued } from "../session/session.ts";
 
@@ -21,7 +21,7 @@ const KEYS_PER_WRITE_MAX = 8;
 export const BATCH_KEYS_MAX = 1_024;
 export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
 /** A larger command runs alone, because a commit replicates the old values too. */
-const COMMAND_BYTES_MAX = 32 * 1024;
+export const COMMAND_BYTES_MAX = 32 * 1024;
 
 /** These write a key that they do not name as such. */
 const ACROSS_DATABASES: ReadonlySet<string> = new Set(["copy", "move"]);
@@ -48,7 +48,7 @@ export interface Batch {
 
 export interface BatchRules {
   readonly database: number;
-  /** The size of a key's value; `undefined` if it is not known. */
+  /** The bytes that a transaction first reads of a key; `undefined` if that is not known. */
   sizeOf(key: string): number | undefined;
   /** Whether commands that are not transactions anyway may be part of one. */
   readonly allowsPlainWrites: boolean;
@@ -61,8 +61,10 @@ export function findBatch(first: Step, followers: Iterable<Step>, rules: BatchRu
   const steps: Step[] = [];
   const keys = new Set<string>();
   let [bytes, writes, writesMin] = [0, 0, WRITES_MIN];
+  let hasMessage = false;
   let best = { count: 0, keyCount: 0, bytes };
-  for (const step of [first, ...followers]) {
+  const rest = followers[Symbol.iterator]();
+  for (let step: Step | undefined = first; step !== undefined; step = rest.next().value) {
     const commands = step.call.isDone ? [] : commandsOf(step.call);
     if (
       step.claim === ALONE ||
@@ -70,6 +72,9 @@ export function findBatch(first: Step, followers: Iterable<Step>, rules: BatchRu
       commands.some(({ spec }) => ACROSS_DATABASES.has(spec.name))
     )
       break;
+    // A script publishes with the commit, and would pass the message.
+    if (hasMessage && step.claim === ANY_KEYS) break;
+    hasMessage ||= step.claim.kind === "message";
     const isTransaction = step.call.transaction !== undefined || step.call.spec.group === "scripting";
     const isWrite = commands.some(mayWrite);
     if (isWrite && !isTransaction && !rules.allowsPlainWrites) break;

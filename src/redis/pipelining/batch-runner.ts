@@ -1,24 +1,32 @@
 // Runs the commands of batches on their transaction's view. Most end at once. A script goes to its thread, and
-// then only the commands with a common key wait for it.
+// then only the commands with a common key wait for it, or all if it may touch keys that it does not name.
 
+import { monotonicMs } from "../../io/time/clock.ts";
 import { Call } from "../calls/command-call.ts";
 import type { Context, Services } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
-import type { Reply } from "../protocol/reply.ts";
+import { ANY_KEYS } from "../order/command-claims.ts";
+import { localFailure } from "../protocol/errors.ts";
+import { bytesOf, type Reply } from "../protocol/reply.ts";
 import type { Step } from "./backlog.ts";
 import { ScriptSeries } from "./script-series.ts";
+
+/** Scripts that run in turn end their commit after this long, so that their replies and its keys do not wait. */
+const RUN_MS_MAX = 50;
+/** The replies are all in memory at once, whether or not their client reads. */
+const REPLY_BYTES_MAX = 4 * 1024 * 1024;
+const TOO_LARGE = localFailure("ERR_TOO_LARGE", "The replies are too large for a batch");
 
 /** The last command of a key that has not ended at once. */
 interface Tail {
   /** Settles once it and all earlier commands of its keys have ended. */
   readonly ended: Promise<unknown>;
-  /** For a script: its series, and when that can begin. */
   readonly series: ScriptSeries | undefined;
   readonly keyCount: number;
 }
 
-/** Returns the reply of each command that has keys or could have. */
+/** Returns the replies of the commands from the first on, which may not be all. */
 export async function runOnView(
   batches: readonly { readonly steps: readonly Step[]; readonly context: Context }[],
   view: KeyView,
@@ -27,11 +35,16 @@ export async function runOnView(
   const replies = new Map<Step, Reply>();
   const tails = new Map<string, Tail>();
   const all: Promise<unknown>[] = [];
+  const untilMs = monotonicMs() + RUN_MS_MAX;
+  let replyBytes = 0;
   const start = (step: Step, context: Context): Promise<void> | undefined => {
+    if (view.failure !== undefined) return undefined;
     let resolve: (() => void) | undefined;
     const call = new Call(step.call.spec, step.call.request, view, {
       callDone({ reply }) {
         replies.set(step, reply!);
+        replyBytes += bytesOf(reply!);
+        if (replyBytes > REPLY_BYTES_MAX) view.fail(TOO_LARGE);
         resolve?.();
       },
     });
@@ -41,7 +54,14 @@ export async function runOnView(
   };
   for (const { steps, context } of batches) {
     for (const step of steps) {
+      replies.set(step, null);
       if (step.call.isDone || step.claim.kind === "message") continue;
+      if (step.claim === ANY_KEYS) {
+        await Promise.all(all.splice(0));
+        await start(step, { session: context.session, services, series: new ScriptSeries() });
+        if (monotonicMs() > untilMs) return replies;
+        continue;
+      }
       const keys = step.keys!; // it is part of a batch
       const earlier = [...new Set(keys.map((key) => tails.get(key)))];
       const waits = earlier.flatMap((tail) => (tail === undefined ? [] : [tail.ended]));

@@ -17,7 +17,9 @@ export class ScriptSeries {
 
   run(script: AtomicRun<Reply>, view: KeyView, context: Context): Promise<Reply> {
     const count = this.#scripts.push(script);
-    const reply = this.#last.then(() => script.run(view, context, this.#scripts.slice(count)));
+    const reply = this.#last.then(() =>
+      view.failure === undefined ? script.run(view, context, this.#scripts.slice(count)) : null,
+    );
     this.#last = reply;
     return reply;
   }

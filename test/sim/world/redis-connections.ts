@@ -81,7 +81,13 @@ export class DelayedKeyspace implements Keyspace {
   write(key: string, change: Change, waiter: Waiter): void {
     // Like a node of an early release, it leaves changes of collections to a transaction.
     if (change.type === "edit") waiter.settle(localFailure("ERR_UNSUPPORTED", "no edits"));
-    else this.#run("writes", () => ({ kind: "written", id: 0, outcome: this.#apply(key, change) }), waiter);
+    else this.#run("writes", () => this.#answerTo(key, change), waiter);
+  }
+
+  #answerTo(key: string, change: Change): Answer {
+    const decision = change.type === "increment" ? decide(change, this.#live(key), WALL_MS) : undefined;
+    if (decision?.type === "refuse") return localFailure(decision.code, decision.message);
+    return { kind: "written", id: 0, outcome: this.#apply(key, change) };
   }
 
   #run(kind: "reads" | "writes", act: () => Answer, waiter: Waiter): void {
@@ -151,7 +157,7 @@ export class SimulatedConnections {
       isLoading: () => false,
       localSize: () => 0,
       listeners: { receiversElsewhere: async () => 0 },
-      pubSub: { forget: nothing },
+      pubSub: { forget: nothing, publish: () => 0 },
       databases: { check: nothing },
     };
     const wake = (connection: Connection) =>

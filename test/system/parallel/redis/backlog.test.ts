@@ -1,4 +1,4 @@
-// A backlog of writes on one key in the unordered mode, beside real notifications and a real quota.
+// A backlog of writes, beside real notifications, listings and a real quota.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { connect, type EmbeddedNode } from "../../../../src/index.ts";
@@ -17,16 +17,33 @@ afterAll(stopNodes);
 
 const eight = (...words: string[]): string[][] => Array(8).fill(words);
 
-test("A watcher hears of a key that a pipeline sets eight times and deletes", async () => {
+test("A watcher hears of the last change of a key that a pipeline sets eight times and deletes", async () => {
   await using cache = await connect(node.url, { timeout: 20_000 });
+  await cache.set("{w}key", "old");
   const changes = cache.watch({ prefix: "{w}" });
   await changes.ready;
 
-  const del = ["del", "{w}brief"];
-  await send(await dial(node), del, ...eight("set", "{w}brief", "v"), del, ["set", "{w}end", "v"]);
+  await send(await dial(node), ["get", "{w}other"], ...eight("set", "{w}key", "v"), ["del", "{w}key"]);
 
-  const { value } = await changes[Symbol.asyncIterator]().next();
-  expect(value.type === "gap" ? "gap" : value.key).toMatch(/brief|gap/);
+  for await (const { type } of changes) if (type === "delete" || type === "gap") break;
+  expect(await cache.get("{w}key")).toBeUndefined();
+});
+
+test("A script that lists keys sees those of the scripts before it in a pipeline", async () => {
+  const writes = [1, 2, 3].map((n) => [
+    "eval",
+    "redis.call('set', ARGV[1], 1, 'ex', 100)",
+    "0",
+    `listed:${n}`,
+  ]);
+
+  const replies = await send(await dial(node), ...writes, [
+    "eval",
+    "return #redis.call('keys', 'listed:*')",
+    "0",
+  ]);
+
+  expect(replies).toBe(`${"$-1\r\n".repeat(3)}:3\r\n`);
 });
 
 test("Only the writes of a backlog that exceed a full quota answer OOM", async () => {
