@@ -255,7 +255,8 @@ export class FrameBuffer {
   #reserve(bytes: number): void {
     const needed = this.#at + bytes + 4;
     if (needed <= this.#bytes.length) return;
-    const grown = Buffer.from(new ArrayBuffer((Math.max(needed, 1.5 * this.#bytes.length) + 3) & ~3));
+    // Leave room behind a large value, or the next frame would have it copied again.
+    const grown = Buffer.from(new ArrayBuffer((needed + (this.#bytes.length >> 1) + 3) & ~3));
     this.#bytes.copy(grown, 0, 0, this.#at);
     this.#bytes = grown;
     this.#view = new DataView(grown.buffer);

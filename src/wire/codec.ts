@@ -7,6 +7,7 @@
 // Byte arrays are decoded without copying. Unknown kinds are skipped, for forward compatibility.
 
 import type { Message } from "../core/messages/message.ts";
+import { LARGE_COPY_BYTES } from "../core/store/patch-history.ts";
 import { type Borrowed, PackedReader, PackedWriter } from "./column-packing.ts";
 import { columnsOf, readRun, writeRun } from "./columnar-messages.ts";
 import { check, InvalidField } from "./field-codecs.ts";
@@ -74,7 +75,8 @@ function encode(messages: readonly Message[], borrowed?: Borrowed[]): Uint8Array
     const first = messages[start]!;
     const columns = columnsOf(first.kind);
     if (columns === undefined || !columns.takes(first)) {
-      writer.raw(packr.pack(packMessage(first)));
+      if (largestBytesOf(first) < LARGE_COPY_BYTES) writer.raw(packr.pack(packMessage(first)));
+      else writeBorrowing(packMessage(first));
       start++;
       continue;
     }
@@ -95,6 +97,24 @@ function encode(messages: readonly Message[], borrowed?: Borrowed[]): Uint8Array
   }
   writer.patchUint32(countAt, groups + 1);
   return writer.finish();
+}
+
+function largestBytesOf(message: Message): number {
+  if (message.kind === "pulledSlots") return message.records.length;
+  return "entry" in message ? (message.entry?.value?.length ?? 0) : 0;
+}
+
+/** Writes msgpack without copying byte arrays. The library copies them twice, and keeps its buffer. */
+function writeBorrowing(item: unknown): void {
+  const isBytes = item instanceof Uint8Array;
+  if (!isBytes && !Array.isArray(item)) {
+    writer.raw(packr.pack(item));
+    return;
+  }
+  writer.byte(isBytes ? BYTES_32 : ARRAY_32);
+  writer.patchUint32(writer.reserveUint32(), item.length);
+  if (isBytes) writer.maybeBorrow(item);
+  else for (const each of item) writeBorrowing(each);
 }
 
 /** Lets later frames reuse the memory of `frame`, which must not be used again. The call is optional. */

@@ -143,6 +143,15 @@ export class PackedWriter {
     this.#copy(bytes);
   }
 
+  /** Like {@link raw}, but borrows large bytes. */
+  maybeBorrow(bytes: Uint8Array): void {
+    if (bytes.length < BORROWED_BYTES_MIN || this.#borrowed === undefined) this.raw(bytes);
+    else {
+      this.#borrowed.push({ at: this.length, bytes });
+      this.borrowedBytes += bytes.length;
+    }
+  }
+
   /** Writes a column of `count` numbers. Each takes at least `widthMin` bytes, even if all are equal. */
   numbers(values: Scratch, count: number, widthMin: 0 | 1 = 0): void {
     this.#ensure(9 + 8 * count);
@@ -248,14 +257,7 @@ export class PackedWriter {
     }
     this.numbers(lengths, count);
     this.#ensure(total);
-    for (let index = 0; index < count; index++) {
-      const bytes = values[index]!;
-      if (bytes.length < BORROWED_BYTES_MIN || borrowed === undefined) this.#copy(bytes);
-      else {
-        borrowed.push({ at: this.length, bytes });
-        this.borrowedBytes += bytes.length;
-      }
-    }
+    for (let index = 0; index < count; index++) this.maybeBorrow(values[index]!);
   }
 
   #copy(bytes: Uint8Array): void {

@@ -170,6 +170,7 @@ export const slotOutcome: Constant<SlotOutcome> = oneOf({
   unlisted: 2,
   filling: 3,
   absent: 4,
+  large: 5,
 });
 
 /** Packed entries (`core/store/packed-records.ts`), whose fields have the ranges of {@link entry}. */

@@ -32,6 +32,8 @@ export const STEP = { remove: 0, insert: 1, replace: 2 } as const;
 
 /** After this many linear searches, a lookup index is built. Building it costs about as much as they did. */
 const SEARCHES_MAX = 8;
+/** They end earlier at this many members in all, because one batch of edits may make all of them. */
+const SEARCHED_MEMBERS_MAX = 1_048_576;
 /** `textOf` converts a long member to a string in chunks of this many bytes. */
 const TEXT_CHUNK_BYTES = 4_096;
 /** The memory of a record's offset, rank and index entry, with the arrays' spare room. */
@@ -53,8 +55,9 @@ export class Collection {
   /** The IDs of the hash fields that expire, by expiry time and then by ID. */
   readonly #expiring: RankList;
   #searches = 0;
-  /** Built on demand. */
+  /** Built on demand. It has the members of the first `#indexedCount` ranks. */
   #index: MemberIndex | undefined;
+  #indexedCount = 0;
   /** The changes since the outermost {@link begin}. */
   readonly #journal: number[] = [];
   readonly #savepoints: (readonly [journalLength: number, usedBytes: number, idCount: number])[] = [];
@@ -149,7 +152,7 @@ export class Collection {
 
   /** Returns the member's rank (in a list, the first), or -1 if it is absent. */
   rankOf(member: Uint8Array): number {
-    if (this.kind === "list" || (this.#index === undefined && ++this.#searches <= SEARCHES_MAX)) {
+    if (this.kind === "list" || (this.#indexedCount < this.size && this.#maySearch())) {
       for (let rank = 0; rank < this.size; rank++) if (this.hasAt(rank, member)) return rank;
       return -1;
     }
@@ -267,9 +270,12 @@ export class Collection {
     }
   }
 
-  /** Returns the value to store. An empty collection has none: removing the last member deletes the key. */
-  encode(): Pick<Content, "format" | "value"> {
-    const value = this.size === 0 ? undefined : this.#pack(this.header, (rank) => rank);
+  /**
+   * Returns the value to store. An empty collection has none: removing the last member deletes the key.
+   * @param offset How many bytes to leave free before it.
+   */
+  encode(offset = 0): Pick<Content, "format" | "value"> {
+    const value = this.size === 0 ? undefined : this.#pack(this.header, (rank) => rank, offset);
     return { format: VALUE_FORMAT.msgpack, value };
   }
 
@@ -289,10 +295,10 @@ export class Collection {
     );
   }
 
-  #pack(header: Header, rankAt: (index: number) => number): Uint8Array {
+  #pack(header: Header, rankAt: (index: number) => number, offset = 0): Uint8Array {
     const reader = this.#reader;
-    const bytes = new Uint8Array(header.byteLength);
-    let at = headerBytes(header.layout);
+    const bytes = new Uint8Array(offset + header.byteLength);
+    let at = offset + headerBytes(header.layout);
     // Records that are adjacent in the buffer are copied together.
     for (let index = 0; index < header.count; ) {
       const from = this.#startOf(rankAt(index));
@@ -301,7 +307,8 @@ export class Collection {
       bytes.set(reader.bytes.subarray(from, to), at);
       at += to - from;
     }
-    return withHeader(bytes, header);
+    withHeader(bytes.subarray(offset), header);
+    return bytes;
   }
 
   #startOf(rank: number): number {
@@ -312,12 +319,23 @@ export class Collection {
     return this.kind === "hash" ? this.#reader.expiresAt(this.#starts[id]!) : 0;
   }
 
+  /** Adds up to `count` members to the lookup index, ahead of its use. Returns whether it is complete. */
+  buildIndex(count: number): boolean {
+    this.#index ??= new MemberIndex(2 * this.#idCount + 8);
+    for (const end = Math.min(this.size, this.#indexedCount + count); this.#indexedCount < end; ) {
+      const id = this.#order.at(this.#indexedCount++);
+      this.#index.add(id, this.#reader.hash(this.#starts[id]!));
+    }
+    return this.#indexedCount === this.size;
+  }
+
   #indexed(): MemberIndex {
-    if (this.#index !== undefined) return this.#index;
-    this.#index = new MemberIndex(2 * this.#idCount + 8);
-    for (let rank = 0; rank < this.size; rank++)
-      this.#index.add(this.#order.at(rank), this.#reader.hash(this.#startOf(rank)));
-    return this.#index;
+    this.buildIndex(this.size);
+    return this.#index!; // it was just built
+  }
+
+  #maySearch(): boolean {
+    return ++this.#searches <= SEARCHES_MAX && this.#searches * this.size <= SEARCHED_MEMBERS_MAX;
   }
 
   #rankOfId(id: number): number {
@@ -343,7 +361,7 @@ export class Collection {
   #insert(rank: number, start: number): void {
     const id = this.#idCount++;
     if (id === this.#starts.length) this.#starts = grown(this.#starts);
-    if (id === this.#index?.capacity) this.#index = undefined;
+    if (id === this.#index?.capacity) [this.#index, this.#indexedCount] = [undefined, 0];
     if (this.#savepoints.length > 0) this.#journal.push(STEP.insert, rank, id, 0, start);
     this.#starts[id] = start;
     this.#link(rank, id);
@@ -353,7 +371,10 @@ export class Collection {
     const start = this.#starts[id]!;
     this.#order.insert(rank, id);
     this.#recordBytes += this.#reader.end(start) - start;
-    this.#index?.add(id, this.#reader.hash(start));
+    if (this.#index !== undefined && rank <= this.#indexedCount) {
+      this.#index.add(id, this.#reader.hash(start));
+      this.#indexedCount++;
+    }
     if (this.#expiryOf(id) !== 0) this.#expiring.insert(this.#rankByExpiry(id), id);
   }
 
@@ -363,7 +384,10 @@ export class Collection {
     const start = this.#starts[id]!;
     this.#order.remove(rank);
     this.#recordBytes -= this.#reader.end(start) - start;
-    this.#index?.remove(id, this.#reader.hash(start));
+    if (rank < this.#indexedCount) {
+      this.#index?.remove(id, this.#reader.hash(start));
+      this.#indexedCount--;
+    }
     if (this.#expiryOf(id) !== 0) this.#expiring.remove(this.#rankByExpiry(id));
     return id;
   }

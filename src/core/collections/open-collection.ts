@@ -3,7 +3,7 @@
 import { VALUE_FORMAT } from "../messages/values.ts";
 import { withMetadataOf } from "../shared/entry-metadata.ts";
 import type { Collection } from "./collection.ts";
-import { headerBytes, withHeader } from "./collection-format.ts";
+import { headerBytes, viewOf, withHeader } from "./collection-format.ts";
 
 export interface OpenCollection {
   /** A value that stands for the collection, such as its outline. It begins with the entry metadata. */
@@ -13,8 +13,12 @@ export interface OpenCollection {
 
 /** The collection's current value; `undefined` if it is empty. */
 export function wholeValueOf(open: OpenCollection): Uint8Array | undefined {
-  const { value } = open.collection.encode();
-  return value && behindMetadata(open, value);
+  // `behindMetadata` would copy all members once more.
+  const outline = outlineOf(open);
+  const { value } = open.collection.encode(outline.length - headerBytes(open.collection.header.layout));
+  value?.set(outline);
+  if (value !== undefined) viewOf(value).setUint32(1, value.length - 6);
+  return value;
 }
 
 /** The collection's current outline: its entry metadata and its header. */

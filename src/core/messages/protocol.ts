@@ -34,11 +34,13 @@ const ADDED: Additions = {
 
   digestQuery: true,
   digestReply: true,
+  replicate: ({ patch }) => patch !== undefined,
+  pulledSlots: ({ outcomes, deltas }) => deltas !== undefined || outcomes.includes("large"),
   promised: ({ history, entry }) =>
     history?.writes.flat().some(({ isDecided }) => isDecided) === true || isPartialIntent(entry),
 
   readReply: ({ entry }) => isPartialIntent(entry),
-  decide: ({ entry }) => isPartialIntent(entry),
+  decide: ({ entry, basis, patch }) => (basis === "again" && patch !== undefined) || isPartialIntent(entry),
 
   // A node of the previous release would drop the tags of a counter or collection that it creates.
   write: ({ change }) => storesLongHeader(change),

@@ -8,6 +8,8 @@ import type { SlotCopy } from "./slot-copy.ts";
 
 /** Pulls of slots that clients wait for are not paced, up to this many pulls in flight. */
 const PULLS_MAX = 8;
+/** While a large value is on its way, all replies may take this many times as long. */
+const LARGE_PATIENCE = 32;
 
 /** What a source has answered for a slot. `later`: it is still copying it, or an entry was refused here. */
 export const ANSWER = Object.freeze({ none: 0, copied: 1, absent: 2, later: 3 });
@@ -17,6 +19,8 @@ export interface Asked {
   /** In ascending order. */
   readonly copies: readonly SlotCopy[];
   readonly sentMs: number;
+  /** Whether the source has announced a large value for it. */
+  readonly isLarge: boolean;
   /** The pull's room in the window; 0 if clients wait for its slots, because it is then exempt. */
   readonly bytes: number;
 }
@@ -59,9 +63,8 @@ export class PullQueue {
 
   /** When the source will count as silent. */
   get silentMs(): number {
-    return (
-      Math.min(this.check.sinceMs, this.inFlight[0]?.sentMs ?? Number.POSITIVE_INFINITY) + this.patienceMs
-    );
+    const sinceMs = Math.min(this.check.sinceMs, this.inFlight[0]?.sentMs ?? Number.POSITIVE_INFINITY);
+    return sinceMs + this.patienceMs * (this.inFlight.some(({ isLarge }) => isLarge) ? LARGE_PATIENCE : 1);
   }
 
   /** The first of the slots that were queued ahead of the others. */

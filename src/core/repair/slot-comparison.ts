@@ -18,7 +18,7 @@ import type { Listing } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { FINGERPRINT_BYTES, type Fingerprints } from "../store/fingerprints.ts";
 import { positionOf } from "../store/slot-walk.ts";
-import type { Store } from "../store/store.ts";
+import type { HeldVersion, Store } from "../store/store.ts";
 
 /** The fingerprints in one pull: about a millisecond of work. The protocol leaves room to finish a hash. */
 const USUAL_LISTED_MAX = LISTED_ENTRIES_MAX / 2;
@@ -99,6 +99,8 @@ export interface ListedRange {
 export interface DifferenceSink {
   /** Takes an entry to send. Returns whether there is room for another. */
   send(entry: Entry): boolean;
+  /** Sends the hash's one entry as a delta from the held version, if possible. */
+  maybeSendChanges(hash: number, held: HeldVersion): boolean;
   /** Counts an entry that is neither listed nor sent. Returns whether there is time for another. */
   skip(): boolean;
   unmatched(slot: Slot, hash: number): void;
@@ -130,12 +132,16 @@ export function compareRange(store: Store, range: ListedRange, sink: DifferenceS
       // Invariant 1.
       const isSingle = hash !== begunHash && own.endOfHash(index) === index + 1;
       if (isSingle && !isListed && own.isTombstoneUpTo(index, floor) && sink.skip()) continue;
-      if (isSingle && isListed && listed.endOfHash(next) === next + 1 && own.matches(index, listed, next)) {
+      const isPair = isSingle && isListed && listed.endOfHash(next) === next + 1;
+      if (isPair && own.matches(index, listed, next)) {
         next++;
         continue;
       }
+      const held = isPair &&
+        listed.isValueAt(next) && { version: listed.versionAt(next), origin: listed.originAt(next) };
       // Invariant 2.
       nameBelow(hash + 1);
+      if (held && sink.maybeSendChanges(hash, held)) continue;
       for (const entry of store.entries(slot, { onlyHash: hash }))
         if ((hash !== begunHash || entry.key > after) && !sink.send(entry)) return entry.key;
     }

@@ -56,6 +56,8 @@ export class SlotCopy {
   source: { promote(copy: SlotCopy): void } | undefined = undefined;
   /** Whether the source has asked for the slot's fingerprints. */
   isListed = false;
+  /** Whether the source has announced a large value. */
+  isLarge = false;
   /** Whether a received entry could not be stored yet. */
   isRefused = false;
   partial: PartialSlot | undefined = undefined;
@@ -73,6 +75,7 @@ export class SlotCopy {
   endTransfer(): void {
     this.source = undefined;
     this.isListed = false;
+    this.isLarge = false;
     this.isRefused = false;
     this.partial = undefined;
   }

@@ -51,10 +51,22 @@ export class Fingerprints {
     return this.#view.getUint32(index * FINGERPRINT_BYTES + 12, true) >>> USES_SHIFT;
   }
 
-  isTombstoneUpTo(index: number, version: number): boolean {
+  isValueAt(index: number): boolean {
+    return (this.#view.getUint32(index * FINGERPRINT_BYTES + 12, true) & IS_VALUE) !== 0;
+  }
+
+  versionAt(index: number): number {
     const low = this.#view.getUint32(index * FINGERPRINT_BYTES + 8, true);
     const high = this.#view.getUint32(index * FINGERPRINT_BYTES + 12, true);
-    return (high & IS_VALUE) === 0 && (high & (IS_VALUE - 1)) * TWO_32 + low <= version;
+    return (high & (IS_VALUE - 1)) * TWO_32 + low;
+  }
+
+  originAt(index: number): number {
+    return this.#view.getUint32(index * FINGERPRINT_BYTES + 4, true);
+  }
+
+  isTombstoneUpTo(index: number, version: number): boolean {
+    return !this.isValueAt(index) && this.versionAt(index) <= version;
   }
 
   /** The index after the fingerprints that share their key hash with the one at `index`. */

@@ -50,6 +50,7 @@ import type { InvalidationRules, InvalidationTable } from "./invalidation-table.
 import { KeyBuffer } from "./key-buffer.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 import { entryOfPacked } from "./packed-records.ts";
+import { isLargeCollection, LARGE_COPY_BYTES, PatchHistory } from "./patch-history.ts";
 import { RecordCutoffs } from "./record-cutoffs.ts";
 import {
   countUseAt,
@@ -86,11 +87,13 @@ import { SegmentReclaimer } from "./segment-reclaimer.ts";
 import { resolveSegmentStoreOptions, type SegmentStoreOptions } from "./segment-store-options.ts";
 import { SlotListing } from "./slot-listing.ts";
 import {
+  type Changes,
   type DroppedTombstone,
   type EntryHead,
   type EntrySink,
   type EvictionPolicy,
   type HashedVersion,
+  type HeldVersion,
   type KeyObserver,
   type MergeOptions,
   type MergeResult,
@@ -111,12 +114,16 @@ import type { StoreJournal } from "./store-journal.ts";
 import { StoreMemory } from "./store-memory.ts";
 import { StoredCollections } from "./stored-collections.ts";
 import type { StoredKind, UnevictableUsage } from "./unevictable-budget.ts";
-import { isValueHead, valueHeadOf } from "./value-head.ts";
+import { HEAD, isValueHead, valueHeadOf } from "./value-head.ts";
 
 /** A hash slot with at most this many records is dropped at once. Larger ones are freed by a later scan. */
 const EAGER_DROP_MAX = 8;
 /** Few loads take longer. Those that find nothing leave placeholders, which must not crowd out values. */
 const PLACEHOLDER_SPARED_MS = 10_000;
+
+/** The recent patches of large collections take this share of the budget, on top of it, up to a limit. */
+const HISTORY_SHARE = 1 / 32;
+const HISTORY_BYTES_MAX = 8 * 1024 * 1024;
 
 const STORED: MergeResult = Object.freeze({ status: "stored" });
 const FULL: MergeResult = Object.freeze({ status: "full" });
@@ -160,6 +167,7 @@ export class SegmentStore implements Store {
   #reportEpoch = 1;
   readonly #table: RecordTable;
   readonly #collections: StoredCollections;
+  readonly #history: PatchHistory;
   readonly #log: SegmentLog;
   readonly #reclaimer: SegmentReclaimer;
   readonly #cutoffs: RecordCutoffs;
@@ -203,6 +211,7 @@ export class SegmentStore implements Store {
     this.#key = new KeyBuffer(hashes);
     this.#table = new RecordTable(new SegmentPool(segmentBytes, countMax, allocate), countsExpiring);
     this.#collections = new StoredCollections(this.#table, bytesMax);
+    this.#history = new PatchHistory(Math.min(HISTORY_BYTES_MAX, bytesMax * HISTORY_SHARE));
     this.#log = this.#table.log;
     this.#cutoffs = new RecordCutoffs(this.#table);
     this.invalidations = this.#cutoffs.rules;
@@ -275,6 +284,14 @@ export class SegmentStore implements Store {
   openCollection(slot: Slot, key: string): OpenCollection | undefined {
     const ref = this.#find(slot, key);
     return ref === 0 ? undefined : this.#collections.open(ref, key);
+  }
+
+  changesSince(slot: Slot, key: string, held: HeldVersion): Changes | "later" | undefined {
+    const head = this.head(slot, key);
+    if (head !== undefined && isPrepared(head)) return this.#history.has(key) ? "later" : undefined;
+    const entry = (head?.size ?? 0) < LARGE_COPY_BYTES ? undefined : this.peek(slot, key, HEAD);
+    const delta = entry && isLargeCollection(entry) ? this.#history.deltaSince(key, held, entry) : undefined;
+    return entry && delta && { entry, delta };
   }
 
   head(slot: Slot, key: string): EntryHead | undefined {
@@ -375,6 +392,9 @@ export class SegmentStore implements Store {
     const result =
       patch === undefined ? this.#storeValue(arrival, options) : this.#storePatch(arrival, patch);
     if (result !== STORED) return result;
+    // A write intent and its outcome are two steps.
+    if (patch && (isPrepared(entry) ? this.#history.has(entry.key) : isLargeCollection(entry)))
+      this.#history.add(entry.key, entry, patch);
     this.#journal?.stored(slot, entry, patch);
     if (this.#watch.watches(slot)) this.#watch.changed(slot, entry);
     return result;

@@ -65,6 +65,15 @@ export interface Patch {
   readonly bytes: Uint8Array;
 }
 
+/** A replica's refusal names a version without its origin. */
+export type HeldVersion = Pick<EntryVersion, "version"> & Partial<EntryVersion>;
+
+/** See {@link Store.changesSince}. */
+export interface Changes {
+  readonly entry: Entry;
+  readonly delta: Uint8Array;
+}
+
 /** One version of a key, identified by the key's hash. */
 export interface HashedVersion extends EntryVersion {
   readonly slot: Slot;
@@ -258,6 +267,11 @@ export interface Store {
   peek(slot: Slot, key: string, select?: Uint8Array): Entry | undefined;
   /** The key's decoded collection, unless it is small. The caller must undo any change to it at once. */
   openCollection(slot: Slot, key: string): OpenCollection | undefined;
+  /**
+   * For a replica that holds `held`: the outline of the key's large collection, and the delta that leads to it
+   * (`patch-history.ts`). `undefined` if it needs the whole value; `later` if a transaction holds the key.
+   */
+  changesSince(slot: Slot, key: string, held: HeldVersion): Changes | "later" | undefined;
   /** Like {@link Store.peek}, without the value. */
   head(slot: Slot, key: string): EntryHead | undefined;
 

@@ -34,6 +34,8 @@ const DECODED_SHARE = 1 / 8;
 const OBJECT_BYTES = 4_096;
 /** Decoded collections that were not used for this long are dropped. */
 const IDLE_MS = 60_000;
+/** Indexing this many members takes a few milliseconds. */
+const INDEXED_PER_SWEEP = 16_384;
 /** How many times its own size a collection may take in the log. */
 const GROWTH_MAX = 1.25;
 
@@ -47,6 +49,8 @@ export class StoredCollections {
   readonly #bytesMax: number;
   /** By key, least recently used first. */
   readonly #decoded = new Map<string, Decoded>();
+  /** The keys of large ones whose index may be incomplete. A replica needs it once it becomes the proposer. */
+  readonly #unindexed = new Set<string>();
   #bytes = 0;
   #wallMs = 0;
   #displacedBytesTotal = 0;
@@ -174,6 +178,7 @@ export class StoredCollections {
     }
     this.#decoded.set(key, { version, origin, placeholder, collection, bytes, usedMs: this.#wallMs });
     this.#bytes += bytes;
+    if (collection.size > INDEXED_PER_SWEEP && collection.kind !== "list") this.#unindexed.add(key);
   }
 
   forget(key: string): void {
@@ -184,6 +189,10 @@ export class StoredCollections {
 
   sweep(wallMs: number): void {
     this.#wallMs = wallMs;
+    for (const key of this.#unindexed) {
+      if (this.#decoded.get(key)?.collection.buildIndex(INDEXED_PER_SWEEP) === false) break;
+      this.#unindexed.delete(key);
+    }
     for (const [key, { usedMs }] of this.#decoded) {
       if (wallMs - usedMs < IDLE_MS) return;
       this.forget(key);

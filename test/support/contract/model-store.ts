@@ -28,6 +28,7 @@ interface Item {
 export type BasicStore = Omit<
   Store,
   | "forgottenVersion"
+  | "changesSince"
   | "openCollection"
   | "isChunked"
   | "giveBack"

@@ -284,7 +284,7 @@ const pulledSlots = fc.nat({ max: 20 }).chain((slotsDone) => {
     kind: kind("pulledSlots"),
     id,
     status: fc.constantFrom("ok", "ring"),
-    outcomes: fc.array(fc.constantFrom("sent", "same", "unlisted", "filling", "absent"), perSlot),
+    outcomes: fc.array(fc.constantFrom("sent", "same", "unlisted", "filling", "absent", "large"), perSlot),
     floors: fc.array(count, perSlot),
     cleared: fc.array(count, perSlot),
     records: fc.array(entryArbitrary, { maxLength: 5 }).map((entries) => packEntries(entries).slice()),

@@ -446,6 +446,29 @@ test("messages about part of a collection have their own numbers", () => {
         select: part,
       },
     ],
+    [
+      98,
+      FROM_PEER,
+      {
+        kind: "replicate",
+        id: 1,
+        ringId: RING,
+        purpose: "hint",
+        entry: ENTRY,
+        over: 0,
+        notAfter: 0,
+        patch: part,
+      },
+    ],
+    [
+      99,
+      FROM_PEER,
+      {
+        ...{ kind: "pulledSlots", id: 1, status: "ok", outcomes: ["large"], floors: [0], cleared: [0] },
+        ...{ records: new Uint8Array(0), unmatched: new Uint8Array(0), after: "", load: "idle" },
+        deltas: [{ key: "k", delta: part }],
+      },
+    ],
     [105, FROM_PEER, { kind: "read", id: 1, ringId: RING, key: "k", ...operation, select: part }],
     [
       106,
@@ -524,4 +547,17 @@ test("a promise gets its own wire number when it lists stored versions", () => {
   const packed = [[[[8, 41]], [], [[9, 1, true]]], 5, 7, ""];
   expect(packMessage(message)).toEqual([103, ...packMessage(plain).slice(1), packed]);
   expect(decodeFrame(encodeFrame([message]), FROM_PEER)).toEqual({ ok: true, messages: [message] });
+});
+
+test("encodeFrame borrows a large value of a message without columns, and the frame decodes", () => {
+  const entry = { ...ENTRY, value: new Uint8Array(2 ** 20).fill(7) };
+  const hint = { kind: "replicate", id: 1, ringId: RING, purpose: "hint", over: 0, notAfter: 0 } as const;
+  const borrowed: { at: number; bytes: Uint8Array }[] = [];
+
+  const frame = encodeFrame([{ ...hint, entry, patch: Uint8Array.of(1) }], borrowed);
+
+  const { at, bytes } = borrowed[0]!;
+  const decoded = decodeFrame(Buffer.concat([frame.subarray(0, at), bytes, frame.subarray(at)]), FROM_PEER);
+  expect(bytes).toBe(entry.value);
+  expect(decoded).toMatchObject({ ok: true, messages: [{ ...hint, patch: Uint8Array.of(1) }] });
 });

@@ -319,7 +319,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   pulledSlots: {
     id: uint32,
     status: among("ok", "ring"),
-    outcomes: listOf(among("sent", "same", "unlisted", "filling", "absent"), 1024),
+    outcomes: listOf(among("sent", "same", "unlisted", "filling", "absent", "large"), 1024),
     floors: listOf(count, 1024),
     cleared: listOf(count, 1024),
     records: (value) => value instanceof Uint8Array && listOf(entry, 4096)(unpackEntries(value)),

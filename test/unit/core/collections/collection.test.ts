@@ -7,7 +7,6 @@ import { decodeValue } from "../../../../src/client/values/value-codec.ts";
 import { Collection } from "../../../../src/core/collections/collection.ts";
 import {
   COLLECTION_KINDS,
-  COLLECTION_MEMBERS_MAX,
   type CollectionKind,
   fieldPayload,
   type MemberRecord,
@@ -44,11 +43,13 @@ function editOf(
   return { type: "edit", operation, members, by, ttlMs: 0, metadata: undefined };
 }
 
+const MEMBERS_MAX = 100_000;
+
 function apply(changes: readonly Change[], held?: Pick<Entry, "format" | "value">, bytesMax = 2 ** 23) {
   const requests = changes.map(
     (change, index) => ({ key: "k", change, opClient: 1, opSeq: index, attempt: 1 }) as WriteRequest,
   );
-  const limits = () => ({ bytesMax, membersMax: COLLECTION_MEMBERS_MAX });
+  const limits = () => ({ bytesMax, membersMax: MEMBERS_MAX });
   const inputs = { wallMs: WALL_MS, limits, alwaysWritesTombstone: false, isInvalidated: () => false };
   const { outcomes, content, operations } = applyBatch(
     requests,
@@ -264,9 +265,7 @@ describe("A batch of edits", () => {
   });
 
   test("refuses a new member of a full collection, and still changes and removes members", () => {
-    const full = Array.from({ length: COLLECTION_MEMBERS_MAX }, (_, index) =>
-      recordOf("hash", String(index)),
-    );
+    const full = Array.from({ length: MEMBERS_MAX }, (_, index) => recordOf("hash", String(index)));
     const edits = [
       editOf("hash", "put", ["new"]),
       editOf("hash", "increment", ["7"], 4),
@@ -277,4 +276,18 @@ describe("A batch of edits", () => {
 
     expect(results).toEqual(["ERR_TOO_LARGE", 4, 1, 1]);
   });
+});
+
+test("rankOf finds every member after changes to a collection whose index is partly built", () => {
+  const names = Array.from({ length: 200 }, (_, index) => recordOf("set", String(index)));
+  const set = Collection.open({ format: 0, value: packRecords("set", names) })!;
+
+  set.buildIndex(100);
+  set.removeRanks(90, 110);
+  set.insert(set.size, ...recordOf("set", "new"));
+  set.buildIndex(200);
+
+  const ranks = [...names, recordOf("set", "new")].map(([member]) => set.rankOf(member));
+  expect(ranks.filter((rank) => rank >= 0)).toEqual(Array.from({ length: 181 }, (_, rank) => rank));
+  expect(ranks.slice(90, 110)).toEqual(new Array(20).fill(-1));
 });

@@ -12,7 +12,7 @@ function makeQueue(slots: readonly number[], ahead: readonly number[] = []) {
   const pull = (count: number): number[] => {
     const bytes = source.hasDemand ? 0 : 1;
     const taken = source.take(count);
-    source.inFlight.push({ id: source.inFlight.length, copies: taken, sentMs: 0, bytes });
+    source.inFlight.push({ id: source.inFlight.length, copies: taken, isLarge: false, sentMs: 0, bytes });
     return taken.map(({ slot }) => slot);
   };
   return { source, pull, copyOf: (slot: number) => copies.get(slot)! };

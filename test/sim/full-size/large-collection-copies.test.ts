@@ -1,0 +1,121 @@
+// A replica catches up with a busy collection whose whole copy takes longer than any write may.
+
+import { expect, test } from "vitest";
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import { utf8Bytes } from "../../../src/base/text/utf8.ts";
+import { headerOf, NO_PAYLOAD, packRecords } from "../../../src/core/collections/collection-format.ts";
+import { OUTLINE } from "../../../src/core/collections/selection.ts";
+import type { Message } from "../../../src/core/messages/message.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { createDirectClient } from "../world/subjects.ts";
+import { World } from "../world/world.ts";
+
+const hashes = await loadHashes();
+const KEY = "index";
+const SLOT = slotOfKey(KEY);
+const MEMBER_COUNT = 1_100;
+const MEMBER_BYTES = 1_000;
+/** The collection's 1.1 MB then take 1.8 s, as 64 MiB do at 300 Mbit/s. */
+const MEGABITS_PER_SECOND = 5;
+const IDS = ["n1", "n2", "n3", "n4"];
+
+/** A cluster of three nodes with the collection, to which a client adds a member every 10 ms. */
+function startBusyCluster() {
+  const options = { seed: 1, hashes, codecEvery: 16, storeBytesMax: 64 << 20, hasDefaultReaders: false };
+  const world = new World({ ...options, createClient: createDirectClient, network: { tailChance: 0 } });
+  world.bootCluster(3);
+  const client = world.startClient("c1");
+  world.run(2_000);
+  const counts = { added: 0, failed: 0, wholeCopies: 0 };
+  let next = 0;
+  const add = (count: number): void => {
+    const names = Array.from({ length: count }, () =>
+      utf8Bytes(String(next++).padEnd(count > 1 ? MEMBER_BYTES : 0)),
+    );
+    const members = packRecords(
+      "set",
+      names.map((name) => [name, NO_PAYLOAD]),
+    );
+    const change = { type: "edit", operation: "put", members, by: 0, ttlMs: 0, metadata: undefined } as const;
+    client.call({ f: "write", key: KEY, change }, 1_000, ({ ok }) => {
+      counts[ok ? "added" : "failed"] += count;
+    });
+  };
+  while (next < MEMBER_COUNT) {
+    add(100);
+    world.run(50);
+  }
+  world.run(1_500);
+  expect(counts.added).toBe(MEMBER_COUNT);
+  for (const [index, id] of IDS.entries())
+    for (const other of IDS.slice(0, index)) world.network.throttle(id, other, MEGABITS_PER_SECOND);
+  world.onSent = (message) => {
+    if (valueBytesOf(message) > MEMBER_COUNT * MEMBER_BYTES) counts.wholeCopies++;
+  };
+  const write = (ms: number): void => {
+    for (let left = ms; left > 0; left -= 10) {
+      add(1);
+      world.run(10);
+    }
+  };
+  write(500);
+  const replicas = () => world.rings.get(world.statuses[0]!.ringId)!.preferenceList(SLOT);
+  const sizes = () =>
+    replicas().map((id) => headerOf(world.node(id).store!.peek(SLOT, KEY, OUTLINE)!)!.count);
+  return { world, counts, write, replicas, sizes };
+}
+
+function valueBytesOf(message: Message): number {
+  if (message.kind === "pulledSlots") return message.records.length;
+  return "entry" in message ? (message.entry?.value?.length ?? 0) : 0;
+}
+
+type Cluster = ReturnType<typeof startBusyCluster>;
+
+function pause(index: number, ms: number) {
+  return ({ world, write, replicas }: Cluster): void => {
+    world.pause(replicas()[index]!, ms);
+    write(ms);
+  };
+}
+
+function restart(index: number) {
+  return ({ world, write, replicas }: Cluster): void => {
+    const id = replicas()[index]!;
+    world.crash(id);
+    write(1_000);
+    world.restart(id);
+  };
+}
+
+function join({ world }: Cluster): void {
+  world.startNode("n4");
+}
+
+function failOverToLagging({ world, write, replicas }: Cluster): void {
+  const [first, second] = replicas();
+  world.cut([first!], [second!]);
+  write(100);
+  world.crash(first!);
+  world.healAll();
+  write(3_000);
+  world.restart(first!);
+}
+
+test.each([
+  ["a pause of the first replica", 0, pause(0, 3_000)],
+  ["a pause of the second replica", 0, pause(1, 3_000)],
+  ["a restart of the first replica", 1, restart(0)],
+  ["a failover to a replica that lags", 1, failOverToLagging],
+  ["a join", 1, join],
+])("After %s, no write fails, and replicas agree after %i whole copies", (_, wholeCopies, disturb) => {
+  const cluster = startBusyCluster();
+  const { world, counts, write, sizes } = cluster;
+
+  disturb(cluster);
+  write(6_000);
+  world.run(100);
+
+  expect(counts).toMatchObject({ failed: 0, wholeCopies });
+  expect(sizes()).toEqual([counts.added, counts.added, counts.added]);
+});
