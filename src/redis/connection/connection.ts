@@ -22,6 +22,7 @@ import { TimeShare } from "../../io/flow-control/time-share.ts";
 import { OPEN_ACCESS } from "../../io/links/link.ts";
 import { fastMonotonicMs } from "../../io/time/clock.ts";
 import { clearTimeout, nextTurn, setTimeout } from "../../io/time/real-timers.ts";
+import { BATCH_BYTES_MAX } from "../atomic/commit-writes.ts";
 import type { Call, CallListener } from "../calls/command-call.ts";
 import type { Context } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
@@ -34,7 +35,7 @@ import { ReadWindow } from "../keyspace/concurrency-window.ts";
 import { ALONE } from "../order/command-claims.ts";
 import { CommandOrder } from "../order/command-order.ts";
 import { HoldUpMeter } from "../order/hold-up-meter.ts";
-import { BATCH_BYTES_MAX, commandsOf, type Step } from "../pipelining/backlog.ts";
+import { commandsOf, type Step } from "../pipelining/backlog.ts";
 import type { BacklogCommits } from "../pipelining/backlog-commits.ts";
 import { LookupSequence } from "../pipelining/lookup-sequence.ts";
 import { ReplyBudget } from "../pipelining/reply-budget.ts";
@@ -404,7 +405,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
       claim !== ALONE && call.inputEnd - first.call.inputEnd < BATCH_BYTES_MAX;
     while (mayParse(waiting.at(-1)!) && this.#parseNext());
     const batch = this.#ports.batches.maybeBatch(first, waiting.slice(1), this.#context);
-    return batch !== undefined && this.#parser.pendingBytes === 0 && 2 * batch.steps.length >= waiting.length;
+    return batch !== undefined && this.#parser.pendingBytes === 0 && 2 * batch.steps.length > waiting.length;
   }
 
   #isWaitingForOrder(): boolean {

@@ -3,7 +3,9 @@
 //
 // Keys live on different nodes, so single writes keep their order only by taking a round each. A transaction
 // takes three rounds for all of them, but costs more for each key, and also locks the keys that it only reads.
+// All keys of a batch are prepared in one step. A longer commit would wait out the failure of a node.
 
+import { BATCH_BYTES_MAX, BATCH_KEYS_MAX } from "../atomic/commit-writes.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Handler } from "../calls/command-context.ts";
 import { keysOf, mayWrite } from "../commands/transactions.ts";
@@ -11,16 +13,15 @@ import { ALONE, ANY_KEYS } from "../order/command-claims.ts";
 import type { Claim } from "../order/command-order.ts";
 import type { Queued } from "../session/session.ts";
 
+export { BATCH_BYTES_MAX, BATCH_KEYS_MAX };
+
 /** Fewer writes cost less one at a time. */
 const WRITES_MIN = 8;
 /** A script or a MULTI is a transaction anyway, so it counts as this many writes. */
 const WRITES_PER_TRANSACTION = 4;
 /** Locking more keys costs more than the round that a write saves. */
 const KEYS_PER_WRITE_MAX = 8;
-/** Limits on one commit. A command's bytes are those of its request, and of the values under its keys. */
-export const BATCH_KEYS_MAX = 1_024;
-export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
-/** A larger command runs alone, because a commit replicates the old values too. */
+/** A command with more bytes in its request and its old values runs alone: a commit replicates both. */
 export const COMMAND_BYTES_MAX = 32 * 1024;
 
 /** These write a key that they do not name as such. */

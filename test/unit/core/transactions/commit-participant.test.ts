@@ -146,6 +146,21 @@ describe("a transaction", () => {
     expect(keys.map((key) => textOf(trio.reply(trio.get(key))))).toEqual(["old", undefined]);
   });
 
+  it("lets a key that it only reads be read without other replicas while it is undecided", () => {
+    makeTrio();
+    for (const key of keys) trio.write(key, setTo("old"));
+    trio.isLost = (to, message) => {
+      if (message.kind === "decide" && message.entry.key === record) trio.held.add(to);
+      return false;
+    };
+    trio.write(record, { type: "commit", items: [item(keys[0]!, { isRead: true }), item(keys[1]!)] });
+
+    const [read, written] = keys.map((key) => trio.reply(trio.get(key, "one")));
+
+    expect(heldBy("a").every(isPrepared)).toBe(true);
+    expect([textOf(read), written]).toEqual(["old", undefined]);
+  });
+
   it("is not run again when it is repeated", () => {
     makeTrio();
     const change = { type: "commit", items: keys.map((key) => item(key)) } as const;
