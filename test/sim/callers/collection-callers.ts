@@ -3,6 +3,8 @@
 // 1. The changes and reads of each collection are linearizable.
 // 2. No member is popped twice.
 // 3. A retried edit answers the same count as its first attempt would have, even if it deleted the key.
+//
+// With transactions, they also commit revisions of two collections at once, as MULTI does.
 
 import { checkKey, type KeyOperation } from "../../../cluster/linearizability.ts";
 import { asciiText, utf8Bytes } from "../../../src/base/text/utf8.ts";
@@ -14,18 +16,24 @@ import {
   packRecords,
   scorePayload,
 } from "../../../src/core/collections/collection-format.ts";
-import { revisionOf } from "../../../src/core/collections/revision.ts";
+import { revisionOf, revisionOfMembers } from "../../../src/core/collections/revision.ts";
 import {
   byMembers,
   packSelection,
   parseSelected,
   ranksBetween,
 } from "../../../src/core/collections/selection.ts";
-import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../../src/core/messages/values.ts";
+import {
+  type Change,
+  type CollectionEdit,
+  type TransactionItem,
+  VALUE_FORMAT,
+} from "../../../src/core/messages/values.ts";
 import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { UNDECIDED, Violation } from "../checkers/violation.ts";
 import type { Settled } from "../world/client-adapter.ts";
 import type { ClientProcess } from "../world/client-process.ts";
+import { REVISING_RECORD } from "../world/local-commits.ts";
 import type { World } from "../world/world.ts";
 import { Callers } from "./callers.ts";
 
@@ -56,11 +64,13 @@ export class CollectionCallers extends Callers {
   readonly #histories = new Map<CollectionKind, (KeyOperation<string> & { readonly text: string })[]>();
   readonly #popped = new Set<string>();
   readonly #isLarge: boolean;
+  readonly #hasTransactions: boolean;
   #fresh = 0;
 
-  constructor(world: World, isLarge = false) {
+  constructor(world: World, isLarge = false, { hasTransactions = false } = {}) {
     super(world, "collector", "collections", 3);
     this.#isLarge = isLarge;
+    this.#hasTransactions = hasTransactions;
     // These reads put the keys into the run's history, so that their replicas are compared at the end.
     for (const key of [...COLLECTION_KINDS.map(keyOf), QUEUE_KEY, OWN_KEY])
       this.read(this.clients[0]!, key, () => {});
@@ -85,6 +95,7 @@ export class CollectionCallers extends Callers {
     const choice = this.chance.below(10);
     if (this.#isLarge && choice === 9)
       this.#write(client, keyOf(kind), this.#editOf(kind, "put", BALLAST, 2), call.done);
+    else if (this.#hasTransactions && (choice === 0 || choice >= 6)) this.#transact(call);
     else if (choice < 4) this.#edit(call, kind);
     else if (choice < 5) this.#readAll(call, kind);
     else if (choice < 6) this.#popInHistory(call, kind);
@@ -143,6 +154,68 @@ export class CollectionCallers extends Callers {
         });
       done();
     });
+  }
+
+  /** Reads two collections. Then adds or removes a member of each, deletes it, or only checks it. */
+  #transact({ client, done }: Call): void {
+    const callMs = this.world.nowMs;
+    const steps: { kind: CollectionKind; item: TransactionItem; before: Members; after: Members }[] = [];
+    const commit = (): void => {
+      const change = { type: "commit", items: steps.map(({ item }) => item) } as const;
+      this.#write(client, `${REVISING_RECORD}${++this.#fresh}`, change, (result) => {
+        const isRefused = result.ok && result.outcome !== true;
+        this.count(isRefused ? "conflicts" : "transactions");
+        for (const { kind, before, after } of isRefused ? [] : steps) {
+          const text = `transaction ${textOf(before)} to ${textOf(after)}: ${JSON.stringify(result)}`;
+          this.#note(kind, { callMs, result, text }, (members) => {
+            const isAsRead = textOf(members) === textOf(before);
+            for (const name of MEMBERS) delete members[name];
+            Object.assign(members, after);
+            return isAsRead;
+          });
+        }
+        done();
+      });
+    };
+    const read = (kind: CollectionKind, next?: CollectionKind): void => {
+      const select = packSelection(kind, byMembers(MEMBERS.map(utf8Bytes)), 0);
+      this.call(
+        client,
+        { f: "get", key: keyOf(kind), read: "quorum", wantsVersion: true, select },
+        (found) => {
+          if (!found.ok || found.collection === undefined) return done();
+          const before = membersOf(open(found.collection, kind));
+          steps.push({ kind, before, ...this.#itemOf(kind, before, found.version!) });
+          if (next === undefined) commit();
+          else read(next);
+        },
+      );
+    };
+    const [first, second] = this.chance.shuffled(COLLECTION_KINDS);
+    read(first!, second);
+  }
+
+  #itemOf(kind: CollectionKind, before: Members, version: number): { item: TransactionItem; after: Members } {
+    const check = {
+      key: keyOf(kind),
+      condition: "version",
+      ifVersion: version,
+      format: 0,
+      expiresAt: 0,
+    } as const;
+    const choice = this.chance.below(12);
+    if (choice < 3)
+      return { item: { ...check, value: undefined, isRead: choice > 0 }, after: choice > 0 ? before : {} };
+    const name = this.chance.pick(MEMBERS)!;
+    const { [name]: old, ...others } = before;
+    const number = kind === "set" ? 0 : 1;
+    const records = [recordOf(kind, name, number)];
+    const changes = old === undefined ? { removed: [], put: records } : { removed: records, put: [] };
+    const { members } = revisionOfMembers(kind, changes, { version, expiresAt: 0 });
+    return {
+      item: { ...check, value: members, isRead: false },
+      after: old === undefined ? { ...others, [name]: number } : others,
+    };
   }
 
   #addAndPop({ client, done }: Call): void {
@@ -206,11 +279,9 @@ export class CollectionCallers extends Callers {
     names: readonly string[],
     number: number,
   ): Change {
-    const field = fieldPayload(VALUE_FORMAT.number, utf8Bytes(String(number)));
-    const payload = { hash: field, set: NO_PAYLOAD, sortedSet: scorePayload(number) }[kind];
     const members = packRecords(
       kind,
-      names.map((name): MemberRecord => [utf8Bytes(name), payload]),
+      names.map((name) => recordOf(kind, name, number)),
     );
     return {
       type: "edit",
@@ -250,6 +321,11 @@ export class CollectionCallers extends Callers {
 
 function keyOf(kind: CollectionKind): string {
   return `collection-x${kind}`;
+}
+
+function recordOf(kind: CollectionKind, name: string, number: number): MemberRecord {
+  const field = fieldPayload(VALUE_FORMAT.number, utf8Bytes(String(number)));
+  return [utf8Bytes(name), { hash: field, set: NO_PAYLOAD, sortedSet: scorePayload(number) }[kind]];
 }
 
 function open(value: Uint8Array | undefined, kind: CollectionKind): Collection {

@@ -1,10 +1,12 @@
 // Mutants of hashes, sets and sorted sets. `controls.ts` lists them.
 
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import { outlineOf } from "../../../src/core/collections/open-collection.ts";
 import { OUTLINE } from "../../../src/core/collections/selection.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
 import type { Store } from "../../../src/core/store/store.ts";
+import { isPartialIntent, readPrepared, repacked } from "../../../src/core/store/write-intents.ts";
 import type { NodeFactory } from "../world/node-process.ts";
 import type { Control } from "./controls.ts";
 import { WrappedNode } from "./wrapped-node.ts";
@@ -76,7 +78,38 @@ class BlindReviser extends WrappedNode {
   }
 }
 
+/** A broken replica that stores a write intent without its patch, so that a commit keeps the old members. */
+class PatchlessParticipant extends WrappedNode {
+  readonly #store: Store;
+
+  constructor(...made: Parameters<NodeFactory>) {
+    super(...made);
+    this.#store = made[1].store;
+  }
+
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "peer" || input.message.kind !== "decide" || !isPartialIntent(input.message.entry))
+      return super.step(input, now);
+    const { entry } = input.message;
+    const { before, patch } = readPrepared(entry.value);
+    const open = this.#store.openCollection(slotOfKey(entry.key), entry.key);
+    if (patch === undefined || open === undefined) return super.step(input, now);
+    const value = repacked(entry.value, {
+      patch: new Uint8Array(0),
+      after: { ...before, value: outlineOf(open) },
+    });
+    return super.step({ ...input, message: { ...input.message, entry: { ...entry, value } } }, now);
+  }
+}
+
 export const COLLECTION_MUTANTS: readonly Control[] = [
+  {
+    name: "patchless-intents",
+    title: "a replica stores a write intent in place without its patch",
+    overrides: { createNode: (...made) => new PatchlessParticipant(...made) },
+    scenario: "collection-transactions",
+    catches: ["collections are linearizable"],
+  },
   {
     name: "blind-revisions",
     title: "a revision is applied without checking its version",

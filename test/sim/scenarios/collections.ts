@@ -19,7 +19,13 @@ export const largeCollections: Scenario = {
   run: runOf(true),
 };
 
-function runOf(isLarge: boolean): Scenario["run"] {
+export const collectionTransactions: Scenario = {
+  name: "collection-transactions",
+  title: "The same with transactions, whose write intents leave the collections in place.",
+  run: runOf(true, { hasTransactions: true }),
+};
+
+function runOf(isLarge: boolean, { hasTransactions = false } = {}): Scenario["run"] {
   return (make, seed) => {
     const { nodes, network, replication, faults, durationMs } = drawDensePlan(seed);
     const world = make({
@@ -32,7 +38,7 @@ function runOf(isLarge: boolean): Scenario["run"] {
     world.startClient("c1");
     // The workload also starts the writes that keep the stores full.
     world.startWorkload({ callers: 1, keys: 2, pauseMs: 400 });
-    const callers = new CollectionCallers(world, isLarge);
+    const callers = new CollectionCallers(world, isLarge, { hasTransactions });
     world.network.profile = { ...world.network.profile, ...network };
     const end = scheduleFaults(world, faults);
     world.run(durationMs);

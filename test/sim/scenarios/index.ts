@@ -7,7 +7,7 @@ import { loss, stalls } from "./bad-links.ts";
 import { batchedCommits, fullBudget } from "./budget.ts";
 import { calm } from "./calm.ts";
 import { clockOffset, clockOfPair } from "./clocks.ts";
-import { collections, largeCollections } from "./collections.ts";
+import { collections, collectionTransactions, largeCollections } from "./collections.ts";
 import { copiedEntries } from "./copied-entries.ts";
 import { asyncCrash, behind, clearedLocks, crash, fullRestart, heldLocks, rollingCrash } from "./crashes.ts";
 import { deaths } from "./deaths.ts";
@@ -139,6 +139,7 @@ export const SCENARIOS: readonly Scenario[] = [
   largeValues,
   collections,
   largeCollections,
+  collectionTransactions,
   rateLimits,
   loading,
   ...INVALIDATION_SCENARIOS,

@@ -36,6 +36,7 @@ import { Channels, type Peer } from "./channels.ts";
 import { HostClock, type Sleep } from "./clock.ts";
 import type { Connection, Connections, Endpoint, SideIndex } from "./connections.ts";
 import type { EventQueue } from "./event-queue.ts";
+import { asLocalCommit } from "./local-commits.ts";
 import { ProcessLoop } from "./process.ts";
 import { prngFor } from "./randomness.ts";
 import { load, type Snapshot, SnapshotWriting } from "./snapshots.ts";
@@ -439,7 +440,12 @@ export class NodeProcess implements Endpoint {
       const request = message as ClientRequest;
       this.#env.observer.request(this, client, request);
       const waitedMs = this.#env.connections.processors?.waitedMs(this);
-      this.#step({ kind: "client", client, request, ...(waitedMs === undefined ? {} : { waitedMs }) });
+      this.#step({
+        kind: "client",
+        client,
+        request: asLocalCommit(request),
+        ...(waitedMs === undefined ? {} : { waitedMs }),
+      });
       return;
     }
     const peer = this.#channels.peerOf(connection);
