@@ -74,7 +74,7 @@ export class ChangedList {
     if (from >= to) return { from, found: Collection.empty("list") };
     const { size, misses } = this.#stored;
     if (to - from === size) this.#stored.spend(Number.POSITIVE_INFINITY);
-    const length = readAhead(Math.max(to - from, this.#from + size - this.#to));
+    const length = readAhead(Math.max(to - from, 1 + this.#from + size - this.#to));
     const [start, end] = [from - (from % length), Math.ceil(to / length) * length];
     const { found } = this.#stored.select(byRanks(start, end - 1));
     return this.#stored.misses === misses ? { from: start, found } : undefined;

@@ -57,6 +57,13 @@ export class PartialCollection {
     return selected;
   }
 
+  /** Notes the members that a later call will name, so that they are fetched together with others. */
+  expect(call: Selection | CollectionEdit): void {
+    if (this.#changed instanceof ChangedList) return;
+    if (call.type === "edit") this.select(byMembers(membersOf(call)));
+    else if (call.type === "members") this.select({ ...call, start: 0 });
+  }
+
   /** Applies a valid edit for this kind of collection. Returns `undefined` if stored members are lacking. */
   apply(edit: CollectionEdit): EditResult | undefined {
     const edits = this.#editsIn(edit);
@@ -77,10 +84,9 @@ export class PartialCollection {
   #prepare(edit: CollectionEdit): (() => EditResult) | undefined {
     const changed = this.#changed;
     const { operation } = edit;
-    const isRange = operation === "removeRange" || operation === "keepRange";
+    const isRange = isOnRange(edit);
     const range = isRange ? parseSelection(this.stored.data.header.kind, edit.members)?.[0] : undefined;
-    const reader = new RecordReader(edit.members);
-    const members = isRange ? [] : Array.from(reader.starts() ?? [], (start) => reader.member(start));
+    const members = membersOf(edit);
     if (changed instanceof ChangedList)
       return () => {
         const { size } = changed;
@@ -103,6 +109,15 @@ export class PartialCollection {
   #giveUp(): undefined {
     this.stored.spend(Number.POSITIVE_INFINITY);
   }
+}
+
+function isOnRange({ operation }: CollectionEdit): boolean {
+  return operation === "removeRange" || operation === "keepRange";
+}
+
+function membersOf(edit: CollectionEdit): readonly Uint8Array[] {
+  const reader = new RecordReader(edit.members);
+  return isOnRange(edit) ? [] : Array.from(reader.starts() ?? [], (start) => reader.member(start));
 }
 
 interface MemberEdit {

@@ -8,7 +8,7 @@ import type { ClusterMap } from "../failover/cluster-map.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import type { EditQueue } from "../keyspace/edit-queue.ts";
 import type { KeyScan } from "../keyspace/key-scan.ts";
-import type { CoreKeyspace } from "../keyspace/keyspace.ts";
+import type { CoreKeyspace, Wanted } from "../keyspace/keyspace.ts";
 import type { ReadReservations } from "../keyspace/read-reservations.ts";
 import type { ScriptSeries } from "../pipelining/script-series.ts";
 import type { Reply } from "../protocol/reply.ts";
@@ -50,8 +50,11 @@ export interface Services {
   readonly databases: Databases;
   /** Returns this node's store, for statistics; `undefined` if a test has replaced the node's core. */
   store(): Store | undefined;
-  /** Returns the size of a key's value; `undefined` if this node is not a replica of the key. */
-  localSize(key: string): number | undefined;
+  /**
+   * Returns the size of a key's value; `undefined` if this node is not a replica of the key. It is 0 for a large
+   * collection of which `want` selects a part.
+   */
+  localSize(key: string, want?: Wanted): number | undefined;
   readonly map: ClusterMap;
   readonly counters: ReturnType<typeof newCounters>;
   readonly statistics: CommandStatistics;

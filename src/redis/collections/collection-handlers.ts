@@ -11,6 +11,7 @@ import { ask, askAll, failureOf } from "../keyspace/fan-out.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { errorOf } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
+import { NOT_FOUND } from "../protocol/values.ts";
 import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
 import { type CollectionCommand, keyHandlerOf, type ReadCommand } from "./collection-command-runner.ts";
 import { checkSourceSizes, checksSourceSizes } from "./source-size-limit.ts";
@@ -70,8 +71,8 @@ function readingInSteps(handler: Handler, bytes: number): Handler {
     while (keys.length > 0) {
       const answers = await askAll(
         keys.splice(0, step),
-        (key, waiter) => call.keyspace.get(key, "exists", waiter),
-        (answer) => answer,
+        (key, waiter) => call.keyspace.get(key, "entry", waiter),
+        (answer) => (answer.kind === "got" ? NOT_FOUND : answer),
       );
       const failure = failureOf(answers);
       if (failure !== undefined) return errorOf(failure, false);

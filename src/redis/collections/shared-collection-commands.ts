@@ -104,7 +104,8 @@ export function popCountOf(call: Call): number | undefined {
 /** The members that a command such as LPOP takes from one end. */
 export function poppedPart(call: Call, kind: CollectionKind, isFromEnd: boolean): Part | undefined {
   const count = popCountOf(call);
-  return count === undefined ? undefined : { kind, selection: byRanks(0, count - 1, isFromEnd) };
+  // A count of 0 needs a member too, to tell that the key exists.
+  return count === undefined ? undefined : { kind, selection: byRanks(0, Math.max(1, count) - 1, isFromEnd) };
 }
 
 export function namedPart(kind: CollectionKind, members: readonly Uint8Array[]): Part {

@@ -183,7 +183,7 @@ export class KeyView implements Keyspace {
     });
   }
 
-  /** Fetches parts of a large collection. `done` gets a failure, or nothing. Afterwards it may be whole. */
+  /** Fetches parts of a large collection. A replica may send all of it, which the view then holds instead. */
   async fetchLacking(key: string, lacking: Lacking): Promise<Failure | undefined> {
     const { stored } = this.drafts.partial.get(key)!.collection; // only such a collection lacks members
     const { header, wallMs } = stored.data;

@@ -16,6 +16,7 @@ import { attempt, type Outcome } from "../atomic/optimistic-commit.ts";
 import { prefetch } from "../atomic/prefetch.ts";
 import type { Context, Services } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
+import { prefetchMembers } from "../collections/prefetch-members.ts";
 import { GuardedKeyspace } from "../failover/guarded-keyspace.ts";
 import { asMaybeApplied } from "../keyspace/fan-out.ts";
 import { release, reserve } from "../keyspace/key-reservations.ts";
@@ -29,6 +30,7 @@ import {
   type Batch,
   bytesOf,
   COMMAND_BYTES_MAX,
+  commandsOf,
   findBatch,
   type Step,
 } from "./backlog.ts";
@@ -100,7 +102,7 @@ export class BacklogCommits {
     const { keyspace, localSize } = this.#services;
     const size = localSize(key);
     if (size === undefined || size <= COMMAND_BYTES_MAX || !keyspace.view.allSpeak(PROTOCOL_3)) return size;
-    return keyspace.guess(key, WHOLE_IF_SMALL)?.value.length ?? size;
+    return localSize(key, WHOLE_IF_SMALL);
   }
 
   #add(job: Job): void {
@@ -221,6 +223,11 @@ async function run(
     bytes = 0;
   }
   if (!isLoaded || jobs.some(({ steps }) => steps.some((step) => step.runsAlone))) return new Map();
+  const commands =
+    view.drafts.partial.size === 0
+      ? []
+      : jobs.flatMap(({ steps }) => steps.flatMap(({ call }) => commandsOf(call)));
+  await prefetchMembers(view, commands, frozen.services.wallMs());
   return runOnView(jobs, view, frozen.services);
 }
 

@@ -5,7 +5,14 @@ import { Prng } from "../../../../src/base/hashing/prng.ts";
 import type { EmbeddedNode } from "../../../../src/index.ts";
 import { CoreKeyspace } from "../../../../src/redis/keyspace/keyspace.ts";
 import type { RawRedis } from "../../../support/raw-redis.ts";
-import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../../../support/redis-nodes.ts";
+import {
+  closeDialled,
+  dial,
+  PATIENT_NODE,
+  start,
+  startThree,
+  stopNodes,
+} from "../../../support/redis-nodes.ts";
 import { bulkStrings, send } from "../../../support/redis-words.ts";
 
 const MEMBERS = Array.from({ length: 1_000 }, (_, index) => `member-${index}-${"x".repeat(50)}`);
@@ -127,6 +134,30 @@ test("LSET keeps a large list and its TTL when it replaces the innermost of all 
 
   expect(bulkStrings(await run(redis, "replaced", ["lrange", "0", "-1"]))).toEqual(elements.with(2, "new"));
   expect(await run(redis, "replaced", ["expiretime"])).toBe(":4000000002\r\n");
+});
+
+test("a MULTI of 200 commands on a large set reads their members at once, at any node", async () => {
+  await run(await dial(nodes[0]!), "ahead", FILLS.set);
+  const commands = MEMBERS.slice(0, 100).flatMap((member) => [
+    ["sismember", "ahead", member],
+    ["srem", "ahead", member],
+  ]);
+  const read = vi.spyOn(CoreKeyspace.prototype, "get");
+
+  for (const node of nodes)
+    expect(await send(await dial(node), ["multi"], ...commands, ["exec"])).not.toContain("-");
+
+  expect(read.mock.calls.length).toBeLessThan(20);
+});
+
+test("a MULTI commits small changes of collections that together exceed its size limit", async () => {
+  const redis = await dial(await start({ ...PATIENT_NODE, valueBytesMax: 128 * 1024 }));
+  const keys = Array.from({ length: 40 }, (_, index) => `counted:${index}`);
+  for (const key of keys) await run(redis, key, FILLS.hash);
+
+  const reply = await send(redis, ["multi"], ...keys.map((key) => ["hincrby", key, "views", "1"]), ["exec"]);
+
+  expect(reply).toContain(`*40\r\n${":1\r\n".repeat(40)}`);
 });
 
 test("RPOP deletes a large list when it takes all its elements", async () => {
