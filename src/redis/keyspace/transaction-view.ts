@@ -8,6 +8,7 @@
 // Bounds: the view caches up to `HELD_BYTES_MAX` of the values that it reads. A value that does not fit is
 // read again when needed, and must still have the same version.
 
+import { Collection } from "../../core/collections/collection.ts";
 import { headerOf, LAYOUTS } from "../../core/collections/collection-format.ts";
 import type { Lacking } from "../../core/collections/fetched-members.ts";
 import {
@@ -148,7 +149,7 @@ export class KeyView implements Keyspace {
   get(key: string, want: Wanted, waiter: Waiter): void {
     this.#observe(key, "value");
     const needsBytes = want === "value" || want === "entry";
-    const settle = (viewed: ViewedEntry): void => waiter.settle(viewed);
+    const settle = (viewed: ViewedEntry | Answer): void => waiter.settle(viewed);
     const use = (entry: Got): void => {
       const partial = this.drafts.partOf(key, entry);
       if (partial === undefined) {
@@ -160,9 +161,14 @@ export class KeyView implements Keyspace {
       const selected = selection && partial.select(selection);
       if (needsBytes) partial.stored.spend(Number.POSITIVE_INFINITY);
       if (selected !== undefined) settle({ ...entry, selected });
-      else if (needsBytes || selection !== undefined)
-        this.#complete(key, waiter, () => this.get(key, want, waiter));
-      else if (want !== WHOLE_IF_SMALL) waiter.settle(entry);
+      else if (needsBytes) this.#complete(key, waiter, () => this.get(key, want, waiter));
+      else if (selection !== undefined) {
+        // The collection must stay in the view, so that a script's later commands tell what they lack too.
+        const nothing = { found: Collection.empty(fetched.header.kind), size: 0, position: 0 };
+        const unanswered = (answer: Answer): void =>
+          settle(answer === NOT_FOUND ? { ...entry, selected: nothing } : answer);
+        this.#complete(key, { settle: unanswered }, () => this.get(key, want, waiter));
+      } else if (want !== WHOLE_IF_SMALL) waiter.settle(entry);
       else settle({ ...entry, part: { fetched, revision: partial.revision(entry) } });
     };
     this.#load(key, waiter, use, needsBytes);

@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
 import type { EmbeddedNode } from "../../../../src/index.ts";
 import { CoreKeyspace } from "../../../../src/redis/keyspace/keyspace.ts";
+import { ScriptRunner } from "../../../../src/redis/scripts/script-runner.ts";
 import type { RawRedis } from "../../../support/raw-redis.ts";
 import {
   closeDialled,
@@ -158,6 +159,29 @@ test("a MULTI commits small changes of collections that together exceed its size
   const reply = await send(redis, ["multi"], ...keys.map((key) => ["hincrby", key, "views", "1"]), ["exec"]);
 
   expect(reply).toContain(`*40\r\n${":1\r\n".repeat(40)}`);
+});
+
+test("a script with 300 commands on a large sorted set runs twice, and never reads all members", async () => {
+  const redis = await dial(nodes[0]!);
+  await run(redis, "scripted", FILLS.sorted);
+  const script = `for index = 1, 300 do redis.call("zadd", KEYS[1], 5000 + index, index) end
+return redis.call("zrange", KEYS[1], -1, -1)`;
+  await send(redis, ["script", "load", script]);
+  const ran = vi.spyOn(ScriptRunner.prototype, "run");
+
+  expect(bulkStrings(await send(redis, ["eval", script, "1", "scripted"]))).toEqual(["300"]);
+
+  expect(ran.mock.calls.map(([job]) => job.run?.entries.get("scripted")?.part !== undefined)).toEqual([
+    true,
+    true,
+  ]);
+});
+
+test("a MULTI of many keys commits more than twice the largest value", async () => {
+  const redis = await dial(await start({ ...PATIENT_NODE, valueBytesMax: 128 * 1024 }));
+  const commands = Array.from({ length: 300 }, (_, index) => ["set", `many:${index}`, "x".repeat(1_000)]);
+
+  expect(await send(redis, ["multi"], ...commands, ["exec"])).toContain(`*300\r\n${"+OK\r\n".repeat(300)}`);
 });
 
 test("RPOP deletes a large list when it takes all its elements", async () => {

@@ -263,7 +263,13 @@ describe("runAtomically", () => {
 
   test("lets runs on one key take turns, so that none of them starts over", async () => {
     const keys = new MapKeyspace();
-    const services = { keyspace: keys, edits: new EditQueue(), valueBytesMax: 1_000, wallMs: () => NOW_MS };
+    const services = {
+      keyspace: keys,
+      edits: new EditQueue(),
+      valueBytesMax: 1_000,
+      wallMs: () => NOW_MS,
+      localSize: () => 0,
+    };
     const context = { services } as unknown as Context;
     let runs = 0;
     const add = async (view: KeyView) => {
