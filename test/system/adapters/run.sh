@@ -9,10 +9,11 @@ here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../../.." && pwd)
 versions=("$here")
 [[ " $* " == *" --project current "* ]] || versions+=("$here/previous")
-for folder in "${versions[@]}" "$here/recipes"; do
+for folder in "${versions[@]}" "$here/recipes" "$here/shops"; do
   rm -rf "$folder/node_modules/ringhold"
   if [ ! "$folder/node_modules/.package-lock.json" -nt "$folder/package.json" ]; then
-    (cd "$folder" && npm install --ignore-scripts --no-audit --no-fund && touch node_modules/.package-lock.json)
+    (cd "$folder" && npm install --ignore-scripts --no-audit --no-fund && npm run --silent --if-present unpack &&
+      touch node_modules/.package-lock.json)
   fi
 done
 [ "${1:-}" != --install ] || exit 0

@@ -40,7 +40,7 @@ export default {
         test: {
           ...common,
           name: "current",
-          include: ["{,recipes/}*.spec.mjs"],
+          include: ["{,recipes/,shops/}*.spec.mjs"],
           exclude: ["keyv-suite.spec.mjs"],
         },
       },

@@ -36,13 +36,16 @@ test.each([
     await view.touch("large", "2h");
     await view.set("text", "b", { keepTtl: true });
     await redis.ask(`APPEND ${prefix}text c`);
-    await redis.ask(`COPY ${prefix}text ${prefix}copy`).finally(() => redis.close());
+    await redis.ask(`COPY ${prefix}text ${prefix}copy`);
     await cache.view(prefix).getOrSet("loaded", () => loaded({ id: 1 }, { tags }));
     for (const name of ["one", "two"]) {
       await view.increment("counter");
       await view.hash("hash").set(name, large);
       await view.rateLimit("bucket", { limit: 2, per: "1h" });
     }
+    for (const command of ["MULTI", `HSET ${prefix}hash three 3`, `PEXPIRE ${prefix}large 9000000`])
+      await redis.ask(command);
+    expect(await redis.ask("EXEC").finally(() => redis.close())).toBe("*2\r\n:1\r\n:1\r\n");
     await view.transaction(async (transaction) => transaction.set("committed", 1));
     const keys = ["text", "copy", "large", "loaded", "counter", "committed", "hash", "bucket"];
     expect(await near.getMany(keys.slice(0, 6))).toEqual(["bc", "bc", large, { id: 1 }, 2, 1]);
