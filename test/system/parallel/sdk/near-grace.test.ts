@@ -50,7 +50,7 @@ describe.each(Object.keys(OUTAGES))("When %s", (outage) => {
     }
     await Promise.all([...reads, ...[...changers.values()].map((view) => view.get("key", WAIT))]);
     await writer.delete("deleted");
-    await expect.poll(() => cache.stats().near.entries, WAIT).toBe(2);
+    await vi.waitFor(() => expect(cache.stats().near.entries).toBe(2), WAIT);
     // The values were read once, and longer ago than `staleFor`.
     await sleep(3_000);
     await OUTAGES[outage]!(cluster);
