@@ -12,6 +12,7 @@
 import { WHOLE_IF_SMALL } from "../../core/collections/selection.ts";
 import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import { monotonicMs } from "../../io/time/clock.ts";
+import { BATCH_BYTES_MAX, BATCH_KEYS_MAX } from "../atomic/commit-writes.ts";
 import { attempt, type Outcome } from "../atomic/optimistic-commit.ts";
 import { prefetch } from "../atomic/prefetch.ts";
 import type { Context, Services } from "../calls/command-context.ts";
@@ -24,16 +25,7 @@ import { type Keyspace, selectionIn } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
 import { errorOf, localFailure } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
-import {
-  BATCH_BYTES_MAX,
-  BATCH_KEYS_MAX,
-  type Batch,
-  bytesOf,
-  COMMAND_BYTES_MAX,
-  commandsOf,
-  findBatch,
-  type Step,
-} from "./backlog.ts";
+import { type Batch, bytesOf, COMMAND_BYTES_MAX, commandsOf, findBatch, type Step } from "./backlog.ts";
 import { runOnView } from "./batch-runner.ts";
 
 const ATTEMPTS_MAX = 5;
@@ -198,11 +190,12 @@ export class BacklogCommits {
 
 /** How many jobs from the front fit in one commit; at least 1. */
 function fittingCount(jobs: readonly Job[]): number {
-  let [keys, bytes] = [0, 0];
+  const keys = new Set<string>();
+  let bytes = 0;
   const count = jobs.findIndex((job) => {
-    keys += job.keys.length;
+    for (const key of job.keys) keys.add(key);
     bytes += job.bytes;
-    return keys > BATCH_KEYS_MAX || bytes > BATCH_BYTES_MAX;
+    return keys.size > BATCH_KEYS_MAX || bytes > BATCH_BYTES_MAX;
   });
   return count === -1 ? jobs.length : count;
 }

@@ -13,8 +13,6 @@ import { ALONE, ANY_KEYS } from "../order/command-claims.ts";
 import type { Claim } from "../order/command-order.ts";
 import type { Queued } from "../session/session.ts";
 
-export { BATCH_BYTES_MAX, BATCH_KEYS_MAX };
-
 /** Fewer writes cost less one at a time. */
 const WRITES_MIN = 8;
 /** A script or a MULTI is a transaction anyway, so it counts as this many writes. */
