@@ -6,6 +6,7 @@ import { utf8Bytes } from "../../../src/base/text/utf8.ts";
 import { headerOf, NO_PAYLOAD, packRecords } from "../../../src/core/collections/collection-format.ts";
 import { OUTLINE } from "../../../src/core/collections/selection.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
+import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { createDirectClient } from "../world/subjects.ts";
 import { World } from "../world/world.ts";
@@ -118,4 +119,39 @@ test.each([
 
   expect(counts).toMatchObject({ failed: 0, wholeCopies });
   expect(sizes()).toEqual([counts.added, counts.added, counts.added]);
+});
+
+test("A collection keeps the limit of a value until the last node of the previous release is upgraded", () => {
+  const node = { valueBytesMax: 2_000, collectionBytesMax: 20_000 };
+  const world = new World({
+    seed: 1,
+    hashes,
+    node,
+    createClient: createDirectClient,
+    hasDefaultReaders: false,
+  });
+  world.bootCluster(3);
+  const client = world.startClient("c1");
+  const runAs = (protocol: number): void => {
+    world.crash("n2");
+    world.node("n2").protocol = protocol;
+    world.restart("n2");
+    world.run(5_000);
+  };
+  const add = (letter: string): string => {
+    const members = packRecords("set", [[utf8Bytes(letter.repeat(1_500)), NO_PAYLOAD]]);
+    const change = { type: "edit", operation: "put", members, by: 0, ttlMs: 0, metadata: undefined } as const;
+    let code = "";
+    client.call({ f: "write", key: KEY, change }, 1_000, (result) => {
+      code = result.ok ? "ok" : result.code;
+    });
+    world.run(1_000);
+    return code;
+  };
+
+  runAs(PROTOCOL_MIN);
+  const mixed = [add("a"), add("b")];
+  runAs(PROTOCOL_MAX);
+
+  expect([...mixed, add("b")]).toEqual(["ok", "ERR_TOO_LARGE", "ok"]);
 });
