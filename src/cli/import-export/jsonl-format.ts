@@ -75,8 +75,10 @@ function contentOf(value: unknown): object {
 
 function contentOfCollection(collection: CollectionValue): object {
   const { type, entries } = collection;
-  const content = collectionContent(collection);
   const own = encodedOf(collection);
+  // Trying JSON would take seconds.
+  if (own.length > READABLE_MAX) return { packed: base64Of(own), packedFormat: 2 };
+  const content = collectionContent(collection);
   // Use JSON only if the collection survives a round trip. For example, objects reorder integer field names.
   const isFaithful =
     entries.every(([member]) => typeof member === "string") &&
