@@ -29,7 +29,7 @@ export function newRecordKey(ports: RecordPorts, items: readonly TransactionItem
   );
 }
 
-/** The record's owner coordinates, so an own one saves a hop. Participants abort early if it is unreachable. */
+/** The record's owner coordinates, so this saves a hop. Participants abort early if it is unreachable. */
 export function ownRecordKey({ ring, self }: ClusterView, keyOf = recordKeyOf): string {
   for (let count = 1; ; count++) {
     const key = keyOf(randomUUID());

@@ -1,14 +1,14 @@
 // Reads several keys so that each transaction shows in all or in none, and no write shows without those that
-// were acknowledged before it, as MGET must. The keys are read concurrently, in passes. A pass counts if every
-// write that it shows is known to have begun before it, and every transaction to have committed:
+// were acknowledged before it, as MGET must. The keys are read concurrently, in passes. A pass counts if
+// every write that it shows is known to have begun before it, and every transaction to have committed:
 //
 // 1. This node's own copy, or an earlier pass, has shown the same version.
 // 2. Or the version is old. A transaction that is not quick to prepare waits before it commits
 //    (`core/transactions/commit-coordinator.ts`). So a short pass that overlaps the commit of an old version
 //    finds all the transaction's other keys prepared: it sees them committed, or notices that they are not.
 //
-// Most reads therefore take one pass, whereas reading all versions twice would double the cost. If writes tear
-// pass after pass, reservations hold up the next ones (`read-reservations.ts`).
+// Most reads therefore take one pass, whereas reading all versions twice would double the cost. If writes
+// tear pass after pass, reservations hold up the next ones (`read-reservations.ts`).
 
 import { stampOf } from "../../core/cluster/hybrid-clock.ts";
 import type { ReadStamp } from "../../core/read/read-stamp.ts";

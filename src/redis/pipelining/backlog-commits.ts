@@ -1,5 +1,5 @@
-// Commits the batches of a node's connections (`backlog.ts`). A batch takes effect at one instant, which keeps
-// the order of its commands.
+// Commits the batches of a node's connections (`backlog.ts`). A batch takes effect at one instant, which
+// keeps the order of its commands.
 //
 // Invariants:
 // 1. A batch that has written nothing gives no reply. Its commands run one at a time instead, so neither a
@@ -165,7 +165,7 @@ export class BacklogCommits {
     return { kind: "busy" };
   }
 
-  /** The commit checks every read, so an attempt without reservations takes this node's own copies, however old. */
+  /** The commit checks every read, so a default read takes this node's own copy, however old. */
   #keyspaceOf(jobs: readonly Job[]): Keyspace {
     const { keyspace } = this.#services;
     // A write has a guard of its own.

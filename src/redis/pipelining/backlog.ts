@@ -2,7 +2,7 @@
 // and the commands that wait behind it: on its connection, or in the unordered mode in its lane.
 //
 // Keys live on different nodes, so single writes keep their order only by taking a round each. A transaction
-// takes three rounds for all of them, but costs more for each key, and also locks the keys that it only reads.
+// takes three rounds for all of them, but costs more for each key, and locks the keys that it only reads.
 // All keys of a batch are prepared in one step. A longer commit would wait out the failure of a node.
 
 import { BATCH_BYTES_MAX, BATCH_KEYS_MAX } from "../atomic/commit-writes.ts";

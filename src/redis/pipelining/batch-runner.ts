@@ -1,5 +1,5 @@
-// Runs the commands of batches on their transaction's view. Most end at once. A script goes to its thread, and
-// then only the commands with a common key wait for it, or all if it may touch keys that it does not name.
+// Runs the commands of batches on their transaction's view. Most end at once. A script goes to its thread,
+// and then only the commands with a common key wait for it, or all if it may touch undeclared keys.
 
 import { monotonicMs } from "../../io/time/clock.ts";
 import { Call } from "../calls/command-call.ts";
@@ -12,7 +12,7 @@ import { bytesOf, type Reply } from "../protocol/reply.ts";
 import type { Step } from "./backlog.ts";
 import { ScriptSeries } from "./script-series.ts";
 
-/** Scripts that run in turn end their commit after this long, so that their replies and its keys do not wait. */
+/** Scripts that run in turn end their commit after this long, so that their replies do not wait. */
 const RUN_MS_MAX = 50;
 /** The replies are all in memory at once, whether or not their client reads. */
 const REPLY_BYTES_MAX = 4 * 1024 * 1024;

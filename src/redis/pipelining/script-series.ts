@@ -1,5 +1,5 @@
-// A series is a run of scripts with the same keys in a batch. They run in turn, and each knows those behind it,
-// so that they can share a trip to the script thread (`commands/script-evaluation.ts`).
+// A series is a run of scripts with the same keys in a batch. They run in turn, and each knows those behind
+// it, so that they can share a trip to the script thread (`commands/script-evaluation.ts`).
 
 import type { AtomicRun } from "../atomic/optimistic-commit.ts";
 import type { Context } from "../calls/command-context.ts";
