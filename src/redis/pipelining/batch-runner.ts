@@ -15,7 +15,7 @@ import { ScriptSeries } from "./script-series.ts";
 /** Scripts that run in turn end their commit after this long, so that their replies do not wait. */
 const RUN_MS_MAX = 50;
 /** The replies are all in memory at once, whether or not their client reads. */
-const REPLY_BYTES_MAX = 4 * 1024 * 1024;
+const HELD_REPLY_BYTES_MAX = 4 * 1024 * 1024;
 const TOO_LARGE = localFailure("ERR_TOO_LARGE", "The replies are too large for a batch");
 
 /** The last command of a key that has not ended at once. */
@@ -44,7 +44,7 @@ export async function runOnView(
       callDone({ reply }) {
         replies.set(step, reply!);
         replyBytes += bytesOf(reply!);
-        if (replyBytes > REPLY_BYTES_MAX) view.fail(TOO_LARGE);
+        if (replyBytes > HELD_REPLY_BYTES_MAX) view.fail(TOO_LARGE);
         resolve?.();
       },
     });
