@@ -268,7 +268,7 @@ export interface Store {
   /** The key's decoded collection, unless it is small. The caller must undo any change to it at once. */
   openCollection(slot: Slot, key: string): OpenCollection | undefined;
   /**
-   * For a replica that holds `held`: the outline of the key's large collection, and the delta that leads to it
+   * For a replica that holds `held`: the outline of a large collection, and the delta that leads to it
    * (`patch-history.ts`). `undefined` if it needs the whole value; `later` if a transaction holds the key.
    */
   changesSince(slot: Slot, key: string, held: HeldVersion): Changes | "later" | undefined;

@@ -49,7 +49,7 @@ export class StoredCollections {
   readonly #bytesMax: number;
   /** By key, least recently used first. */
   readonly #decoded = new Map<string, Decoded>();
-  /** The keys of large ones whose index may be incomplete. A replica needs it once it becomes the proposer. */
+  /** The keys of large ones whose index may be incomplete. A replica needs it after a failover. */
   readonly #unindexed = new Set<string>();
   #bytes = 0;
   #wallMs = 0;
