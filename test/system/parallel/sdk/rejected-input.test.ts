@@ -52,7 +52,7 @@ test.each<[string, string, () => unknown]>([
   ["sortedSet.rangeByScore", "limit", () => cache.sortedSet("k").rangeByScore(0, 1, { limit: -1 })],
   ["set", "pinned", () => cache.set("k", 1, { pinned: "yes" as never })],
   ["set", "tags[1]", () => cache.set("k", 1, { tags: ["a", ""] })],
-  ["set", "tags", () => cache.set("k", 1, { tags: names(1_000) })],
+  ["set", "tags", () => cache.set("k", 1, { tags: names(1_025) })],
   ["getOrSet", "waitUntil", () => cache.getOrSet("k", () => 1, { waitUntil: 1 as never })],
   ["getOrSet", "onError", () => cache.getOrSet("k", () => 1, { onError: 1 as never })],
 ])("%s rejects a wrong %s with ERR_INVALID_ARGUMENT", async (_, argument, call) => {
