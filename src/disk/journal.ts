@@ -45,6 +45,8 @@ export class Journal {
   #bytes = 0;
   #syncedBytes = 0;
   #syncing: Promise<void> | undefined;
+  /** The value of `#bytes` at {@link mark}, unless the file has been replaced or given up since. */
+  #markedBytes: number | undefined;
 
   constructor(setup: JournalSetup) {
     this.#setup = setup;
@@ -72,6 +74,7 @@ export class Journal {
     this.#file = next;
     [this.#bytes, this.#syncedBytes] = [0, 0];
     this.#encoder.valueBytesLeft = isBackup ? VALUE_SHARE_MAX * this.#setup.bytesMax : 0;
+    this.#markedBytes = undefined;
     this.#setRecording(true);
     await this.#closeFile(previous);
   }
@@ -107,6 +110,7 @@ export class Journal {
     if (this.#file === undefined || !this.#isRecording) return;
     this.#setRecording(false);
     this.#syncedBytes = -1;
+    this.#markedBytes = undefined;
     let isRecorded = true;
     try {
       ftruncateSync(this.#file.fd);
@@ -122,6 +126,20 @@ export class Journal {
     this.#file = undefined;
     this.#setRecording(false);
     await this.#closeFile(file);
+  }
+
+  /** Sets the point to which {@link rewind} returns. */
+  mark(): void {
+    this.flush();
+    if (this.#isRecording) this.#markedBytes = this.#bytes;
+  }
+
+  /** Cuts the closed journal back to its mark, if any. Its snapshot must be on record as outlived. */
+  async rewind(): Promise<void> {
+    const { folder } = this.#setup;
+    const file = (await folder.journalsOf(folder.latest)).at(-1);
+    if (file === undefined || this.#markedBytes === undefined) return;
+    await truncate(file, (await stat(file)).size - (this.#bytes - this.#markedBytes));
   }
 
   #setRecording(isRecording: boolean): void {

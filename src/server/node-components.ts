@@ -471,6 +471,7 @@ export class NodeComponents {
         this.#events.record(event, this.#factsOf(event));
         this.#dashboard.own.note(event);
         this.#enacted.note(event, monotonicMs());
+        if (event.type === "leaving") this.#snapshots?.leaving();
         this.#layout.review();
         listener.onChange();
       },

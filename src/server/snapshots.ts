@@ -231,6 +231,14 @@ export class Snapshots {
   }
 
   /**
+   * Call when the node begins to leave the ring. The journal then drops the slots, which only a crash needs.
+   * After a graceful stop the folder keeps them, so that a restart copies only what has changed.
+   */
+  leaving(): void {
+    this.#journal.mark();
+  }
+
+  /**
    * Writes a snapshot that begins after this call, and so has all earlier writes. It replaces a periodic one
    * in progress, but waits for another operator's, so that frequent calls cannot prevent every snapshot.
    *
@@ -266,6 +274,7 @@ export class Snapshots {
     // A node that never ran leaves the record of the stop before it.
     const kind = this.#source === undefined ? this.#previousStop : stop;
     if (kind === "outlived" || (kind === "clean" && failure === undefined)) await this.#recordStop(kind);
+    if (lineage === undefined) await this.#maybeRewindJournal();
     await this.#folder
       .close()
       .catch((err) => this.#logger.error({ err }, "could not unlock the data folder"));
@@ -277,6 +286,15 @@ export class Snapshots {
     await writeStopRecord(this.#folder.path, kind).catch((err) =>
       this.#logger.error({ err }, "could not update the file last-stop in the data folder"),
     );
+  }
+
+  async #maybeRewindJournal(): Promise<void> {
+    if (this.#folder.takeoverError !== undefined) return;
+    await readStopRecord(this.#folder.path)
+      .then((stop) => (stop === "outlived" ? this.#journal.rewind() : undefined))
+      .catch((err) =>
+        this.#logger.warn({ err }, "could not keep the handed-over entries in the data folder"),
+      );
   }
 
   async #writeLast(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {

@@ -81,3 +81,22 @@ test.each([
 
   expect(await restored.cache().get("session")).toBe(value);
 });
+
+test("get returns all keys from the folder of a node that has handed them over, once last-stop is deleted", async () => {
+  const options = { name: "first", data: dataFolder() };
+  const keys = Array.from({ length: 100 }, (_, index) => `key${index}`);
+  const first = await start(options);
+  await first.cache().setMany(keys.map((key) => [key, "old"]));
+  await first.stop();
+  const again = await start(options);
+  const other = await start({ join: again.url });
+  await other.cache().set("key0", "changed before the handover");
+  await again.stop();
+  await other.stop();
+  rmSync(join(options.data, "last-stop"));
+
+  const restored = await start(options);
+
+  const values = await Promise.all(keys.map((key) => restored.cache().get(key)));
+  expect(values).toEqual(keys.map((key) => (key === "key0" ? undefined : "old")));
+});
