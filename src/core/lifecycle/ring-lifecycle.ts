@@ -55,6 +55,8 @@ export class RingLifecycle {
   #isReleased = false;
 
   #hasChosenZone = false;
+  /** Whether the steps in which this node enters the ring have been held up by a missing member. */
+  #wasHeld = false;
   /** Counts the member table requests sent since leaving, to ask the members in round-robin order. */
   #asked = 0;
   /** The state that the last {@link advance} saw, kept to detect whether it must run again. */
@@ -73,6 +75,11 @@ export class RingLifecycle {
     return this.#isReleased;
   }
 
+  /** Whether this node is still entering the ring. It does not wait for a missing member's eviction. */
+  get awaitsSteps(): boolean {
+    return this.#parts.cluster.own.transit?.role === "entering" && !this.#wasHeld;
+  }
+
   /** Whether membership or slot copying has progressed since {@link advance} last ran. Cheap to call. */
   get hasProgressed(): boolean {
     const { cluster, copyScheduler } = this.#parts;
@@ -88,6 +95,7 @@ export class RingLifecycle {
     const { cluster, copyScheduler, outbox, slots } = this.#parts;
     this.#maybeTakeMachineZone(now);
     this.#maybeEvict(now);
+    this.#wasHeld = cluster.own.transit !== undefined && (this.#wasHeld || cluster.plan?.isHeld === true);
     const { viewVersion } = cluster;
     const { preCopiedRingId } = copyScheduler;
     this.#lastInputs = { viewVersion, preCopiedRingId, isFilled: this.#isFilled() };
