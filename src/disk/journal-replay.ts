@@ -62,7 +62,9 @@ export class JournalReplay implements CrashChanges {
     if (kind === FRAME.changes) for (const change of readChanges(payload)) this.#apply(change);
   }
 
-  /** Removes the write intents that are left. Their transactions may have committed by a record that is lost. */
+  /**
+   * Removes the write intents that are left. Their transactions may have committed by a record that is lost.
+   */
   forgetIntents(keys: readonly string[]): void {
     for (const key of [...keys, ...this.#prepared]) {
       const slot = slotOfKey(key);

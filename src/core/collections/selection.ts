@@ -177,7 +177,9 @@ export function rangeOf(
   return [from, from + taken, total];
 }
 
-/** The ranks of a `rank` selection among `size` members: from the first up to, but not including, the second. */
+/**
+ * The ranks of a `rank` selection among `size` members: from the first up to, but not including, the second.
+ */
 export function ranksOf(size: number, { start, count, isReverse }: Selection): readonly [number, number] {
   const from = Math.min(size, Math.max(0, start < 0 ? size + start : start));
   const to = Math.max(from, Math.min(size, (count < 0 ? size + count : count) + 1));

@@ -6,7 +6,8 @@ import type { Now } from "../state-machine.ts";
 import type { EntryHead } from "../store/store.ts";
 
 /**
- * Resolves write intents: entries that a transaction has prepared for two-phase commit (`store/write-intents.ts`).
+ * Resolves write intents: entries that a transaction has prepared for two-phase commit
+ * (`store/write-intents.ts`).
  */
 export interface PreparedValues {
   /** The keys on this node that are locked by an undecided transaction. */

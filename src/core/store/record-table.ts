@@ -80,7 +80,9 @@ const INLINE_SHARE = 1 / 16;
 
 /** A patch is merged with a last chunk below this share of a segment, to keep the list of chunks short. */
 const TAIL_SHARE = 1 / 64;
-/** The record of a patched value begins with the lengths of the value before its patches, and of an intent. */
+/**
+ * The record of a patched value begins with the lengths of the value before its patches, and of an intent.
+ */
 const LENGTHS_BYTES = 8;
 
 const NO_CHUNKS: readonly number[] = [];
@@ -102,7 +104,9 @@ export interface Put {
   readonly dueMs: number;
   /** The address of the key's current record, which this write replaces; 0 for none. */
   readonly replaced: number;
-  /** Bytes to append to the chunks of `replaced`. The entry's value is then the new outline, or these bytes. */
+  /**
+   * Bytes to append to the chunks of `replaced`. The entry's value is then the new outline, or these bytes.
+   */
   readonly patch?: Uint8Array | undefined;
   /** Whether the record takes over the chunks of `replaced`. The entry's value is then only their head. */
   readonly keepsChunks?: boolean;
@@ -473,8 +477,8 @@ export class RecordTable {
   }
 
   /**
-   * Adds the patch to the chunks of the replaced record, in place of any write intent, and returns the parts of
-   * the new record.
+   * Adds the patch to the chunks of the replaced record, in place of any write intent, and returns the parts
+   * of the new record.
    */
   #appendPatch(put: Put, patch: Uint8Array): ChunkedValue {
     const { chunks } = this.#chunksOf(put.replaced);

@@ -739,7 +739,9 @@ export class SegmentStore implements Store {
     return true;
   }
 
-  /** Stores a partial write intent. A large value stays in place, and in its queue, where it is not evicted. */
+  /**
+   * Stores a partial write intent. A large value stays in place, and in its queue, where it is not evicted.
+   */
   #storeIntent({ slot, hash, entry }: Arrival, { base }: Patch): MergeResult {
     const [table, key] = [this.#table, this.#key];
     const intent = entry.value!; // a tombstone does not get here

@@ -73,7 +73,9 @@ export class StoredCollections {
     return table.entryWith(ref, key, wholeValueOf(open));
   }
 
-  /** Fills a partial write intent from the record's value: wholly, or with the parts that `select` asks for. */
+  /**
+   * Fills a partial write intent from the record's value: wholly, or with the parts that `select` asks for.
+   */
   filled(ref: number, intent: Entry, select?: Uint8Array): Entry {
     const { before, after, patch } = readPrepared(intent.value);
     const header = headerOf(before);
@@ -108,8 +110,8 @@ export class StoredCollections {
   }
 
   /**
-   * If `outcome` is the version that ends the record's write intent, returns what to store: the entry, and the
-   * patch if its value is an outline.
+   * If `outcome` is the version that ends the record's write intent, returns what to store: the entry, and
+   * the patch if its value is an outline.
    */
   settled(ref: number, outcome: Entry): { readonly entry: Entry; readonly patch?: Patch } | undefined {
     const table = this.#table;

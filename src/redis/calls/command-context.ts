@@ -51,8 +51,8 @@ export interface Services {
   /** Returns this node's store, for statistics; `undefined` if a test has replaced the node's core. */
   store(): Store | undefined;
   /**
-   * Returns the size of a key's value; `undefined` if this node is not a replica of the key. It is 0 for a large
-   * collection of which `want` selects a part.
+   * Returns the size of a key's value; `undefined` if this node is not a replica of the key. It is 0 for a
+   * large collection of which `want` selects a part.
    */
   localSize(key: string, want?: Wanted): number | undefined;
   readonly map: ClusterMap;

@@ -174,7 +174,9 @@ export class KeyView implements Keyspace {
     this.#load(key, waiter, use, needsBytes);
   }
 
-  /** An edit must be of a collection that exists. A `put` with a revision is a write of a script's own view. */
+  /**
+   * An edit must be of a collection that exists. A `put` with a revision is a write of a script's own view.
+   */
   write(key: string, change: Change & Attributed & Pick<PendingWrite, "revision">, waiter: Waiter): void {
     if (needsCurrent(change)) this.#observe(key, change.type === "delete" ? "existence" : "value");
     this.#load(key, waiter, (entry) => {
@@ -211,8 +213,8 @@ export class KeyView implements Keyspace {
   }
 
   /**
-   * Fetches what a call has lacked, and repeats it. A script's view cannot fetch, and a torn one need not. The
-   * call then sees no collection, and its transaction runs again.
+   * Fetches what a call has lacked, and repeats it. A script's view cannot fetch, and a torn one need not.
+   * The call then sees no collection, and its transaction runs again.
    */
   #complete(key: string, waiter: Waiter, repeat: () => void): void {
     if (this.isSynchronous || this.#isTorn) {

@@ -1,4 +1,5 @@
-// Compares a collection of which only parts are fetched with a whole one, under the same edits and selections.
+// Compares a collection of which only parts are fetched with a whole one, under the same edits and
+// selections.
 
 import { expect, test } from "vitest";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
