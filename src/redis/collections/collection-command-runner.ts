@@ -30,10 +30,9 @@ import { EVICTED_LAST_HEADER } from "../../core/shared/entry-metadata.ts";
 import { applyEdit, type CollectionLimits, excessOf } from "../../core/write/collection-edits.ts";
 import { type Call, callAll, forAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
-import type { ViewedEntry } from "../keyspace/collection-drafts.ts";
 import { evictedLast } from "../keyspace/evicted-last.ts";
 import { failureOf } from "../keyspace/fan-out.ts";
-import type { Answer, Waiter, Wanted } from "../keyspace/keyspace.ts";
+import type { Answer, Got, Waiter, Wanted } from "../keyspace/keyspace.ts";
 import type { Attributed } from "../keyspace/stored-content.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, limitError, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
@@ -75,7 +74,7 @@ export interface ReadCommand {
 export type CollectionCommands = Readonly<Record<string, CollectionCommand | ReadCommand>>;
 
 /** A key's entry. With `selected`, the command has only those members, which `part` has selected. */
-type Loaded = ViewedEntry & { readonly wanted?: Part | undefined };
+type Loaded = Got & { readonly wanted?: Part | undefined };
 
 /** Lets a command load and save the collections under its keys. A key is identified by argument index. */
 export class CommandKeys {
@@ -164,7 +163,7 @@ export class CommandKeys {
   }
 }
 
-function decode({ keyspace: { drafts } }: Call, key: string, entry: ViewedEntry): Collection | undefined {
+function decode({ keyspace: { drafts } }: Call, key: string, entry: Got): Collection | undefined {
   const found = entry.selected?.found;
   if (found !== undefined) return Collection.open(found.encode()) ?? Collection.empty(found.kind);
   return drafts === undefined ? Collection.open(entry) : drafts.open(key, entry);
@@ -233,7 +232,7 @@ function readHandlerOf({ kind, query }: ReadCommand): KeyHandler {
     const packed = packSelection(kind, selection, wallMs);
     const isSendable =
       packed.length <= services.valueBytesMax && selection.operands.length < COLLECTION_MEMBERS_MAX;
-    return call.get(key, isSendable ? packed : "entry", (entry: ViewedEntry) => {
+    return call.get(key, isSendable ? packed : "entry", (entry: Got) => {
       const selected = entry.selected ?? parseSelected(entry);
       const collection = selected?.found ?? (entry.found ? decode(call, key, entry) : Collection.empty(kind));
       if (collection?.kind !== kind) throw new CommandError(WRONG_TYPE);

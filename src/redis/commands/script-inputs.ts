@@ -5,7 +5,6 @@ import { WHOLE_IF_SMALL } from "../../core/collections/selection.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import type { Context } from "../calls/command-context.ts";
 import { runOne } from "../calls/run-handler.ts";
-import type { ViewedEntry } from "../keyspace/collection-drafts.ts";
 import { askAll, failureOf, retryOnTimeout } from "../keyspace/fan-out.ts";
 import type { Answer, Got, Waiter } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
@@ -40,7 +39,7 @@ const LISTS_KEYS = localFailure("ERR_UNSUPPORTED", "A listing would miss the ear
 
 /** The inputs of one EVAL. Its methods return an error if a read fails or the inputs are too large. */
 export class ScriptInputs {
-  readonly entries = new Map<string, ViewedEntry>();
+  readonly entries = new Map<string, Got>();
   readonly existing = new Map<string, boolean>();
   readonly pages = new Map<string, KeyPage>();
   readonly #declared: readonly string[];

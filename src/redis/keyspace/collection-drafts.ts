@@ -8,12 +8,10 @@
 import { Collection } from "../../core/collections/collection.ts";
 import type { Fetched } from "../../core/collections/fetched-members.ts";
 import { type OpenCollection, outlineOf } from "../../core/collections/open-collection.ts";
-import type { Selected } from "../../core/collections/selection.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { CollectionEdit } from "../../core/messages/values.ts";
 import { PartialCollection } from "../../core/write/partial-collection.ts";
 import { NO_BYTES } from "../protocol/values.ts";
-import type { Got } from "./keyspace.ts";
 
 /** The most unchanged collections that stay decoded. Past it the oldest is decoded again when needed. */
 const UNCHANGED_MAX = 16;
@@ -22,14 +20,6 @@ const UNCHANGED_MAX = 16;
 export interface CollectionPart {
   readonly fetched: Fetched;
   readonly revision?: CollectionEdit | undefined;
-}
-
-/** An answer of a transaction's view. With either field, its value is only the outline of a collection. */
-export interface ViewedEntry extends Got {
-  /** The result of a selection. */
-  readonly selected?: Selected;
-  /** For `WHOLE_IF_SMALL`: what the view has of the collection. */
-  readonly part?: CollectionPart;
 }
 
 export class CollectionDrafts {

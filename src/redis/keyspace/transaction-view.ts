@@ -25,7 +25,7 @@ import { applyEdit, type EditResult, NO_LIMITS } from "../../core/write/collecti
 import { isLongKey } from "../../io/long-redis-keys.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "../protocol/values.ts";
-import { CollectionDrafts, type ViewedEntry } from "./collection-drafts.ts";
+import { CollectionDrafts } from "./collection-drafts.ts";
 import { evictedLast } from "./evicted-last.ts";
 import { askAll, failureOf } from "./fan-out.ts";
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "./keyspace.ts";
@@ -149,7 +149,7 @@ export class KeyView implements Keyspace {
   get(key: string, want: Wanted, waiter: Waiter): void {
     this.#observe(key, "value");
     const needsBytes = want === "value" || want === "entry";
-    const settle = (viewed: ViewedEntry | Answer): void => waiter.settle(viewed);
+    const settle = (answer: Answer): void => waiter.settle(answer);
     const use = (entry: Got): void => {
       const partial = this.drafts.partOf(key, entry);
       if (partial === undefined) {
@@ -286,7 +286,7 @@ export class KeyView implements Keyspace {
   }
 
   /** Adds a read's result to the read set. Copies the value, because its buffer is reused afterwards. */
-  #note(key: string, { part: given, ...answer }: ViewedEntry, mayBeOutline = false): Got {
+  #note(key: string, { part: given, ...answer }: Got, mayBeOutline = false): Got {
     const value = Uint8Array.prototype.slice.call(answer.value);
     const entry = { ...answer, value, size: value.length };
     const before = this.#read.get(key);

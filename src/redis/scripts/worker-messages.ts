@@ -4,7 +4,7 @@
 
 import type { Lacking } from "../../core/collections/fetched-members.ts";
 import type { Access } from "../../io/links/link.ts";
-import type { ViewedEntry } from "../keyspace/collection-drafts.ts";
+import type { Got } from "../keyspace/keyspace.ts";
 import type { PendingWrite } from "../keyspace/transaction-view.ts";
 import type { ErrorFacts, ErrorReply, Protocol } from "../protocol/reply.ts";
 
@@ -40,7 +40,7 @@ export interface ScriptRun {
   readonly keys: readonly string[];
   readonly args: readonly string[];
   /** The entries fetched for the script so far. */
-  readonly entries: ReadonlyMap<string, ViewedEntry>;
+  readonly entries: ReadonlyMap<string, Got>;
   /** Whether each key of a large group exists. That is all that deleting it needs. */
   readonly existing: ReadonlyMap<string, boolean>;
   /** The results of KEYS and SCAN, by {@link listingKey}. */
