@@ -11,7 +11,7 @@
 //
 // 1. A marked value never fares worse than an ordinary one with the same use. A marked queue passes its turn
 //    to the ordinary queue of its kind, unless all of its oldest segment is much older. A hurried search for
-//    room evicts values in use, so it takes all ordinary values first.
+//    room may evict values in use, so it passes over the marked small queue, whose values are young.
 // 2. Marked values that were used once do not push out values in use. They give way to the main queue, unless
 //    that has to make up for its own growth. So they outlast cached values, but a flood evicts only itself.
 // 3. The marked main queue gets no turn until marked values hold most of the evictable bytes.
@@ -76,7 +76,7 @@ export class EvictionOrder {
     this.#mainTurns = Math.min(TURNS_SAVED_MAX, this.#mainTurns + growth * TURNS_PER_SEGMENT);
     if (this.#wasSmall) this.#isMainGrowing = growth > GROWTH_MIN;
     const due = this.#isMainOverdue() ? MAIN : this.#dueQueue();
-    const queue = isHurried ? this.#ordinaryFor(due) : due;
+    const queue = isHurried && due === LAST_SMALL ? this.#insteadOfLastSmall() : due;
     this.#wasSmall = queue === SMALL;
     if (queue === MAIN) this.#mainTurns = Math.max(0, this.#mainTurns - 1);
     this.#smallTurns = queue === MAIN || queue === LAST_MAIN ? 0 : this.#smallTurns + 1;
@@ -108,9 +108,10 @@ export class EvictionOrder {
       : this.#firstOf(SMALL, LAST_SMALL);
   }
 
-  #ordinaryFor(due: Queue): Queue {
-    if (due === SMALL || due === MAIN) return due;
-    return ([SMALL, MAIN] as const).find((queue) => this.#log.oldest(queue) !== NONE) ?? due;
+  #insteadOfLastSmall(): Queue {
+    const log = this.#log;
+    if (log.oldest(LAST_MAIN) !== NONE) return this.#firstOf(MAIN, LAST_MAIN);
+    return ([MAIN, SMALL] as const).find((queue) => log.oldest(queue) !== NONE) ?? LAST_SMALL;
   }
 
   /** See rule 1. The marked queue must not be empty. */

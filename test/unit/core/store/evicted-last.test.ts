@@ -38,7 +38,11 @@ const LAST = bytesWith({ isEvictedLast: true });
 let version = 0;
 
 class Filler {
-  readonly store = new SegmentStore({ bytesMax: BYTES_MAX }, TEST_HASHES);
+  readonly store: SegmentStore;
+
+  constructor(bytesMax = BYTES_MAX) {
+    this.store = new SegmentStore({ bytesMax }, TEST_HASHES);
+  }
 
   /** Writes new keys that take about this share of the store. Every write must succeed. */
   write(bytes: Uint8Array, share: number, expiresAt = 0): readonly string[] {
@@ -157,6 +161,20 @@ test("a flood of marked values spares those in use, and leaves room for ordinary
   expect(filler.missing([...used, ...ordinary])).toEqual([]);
   expect(filler.missing(unused)).toEqual(unused);
   expect(filler.missing(filler.write(bytesWith({ isPinned: true }), 0.5))).toEqual([]);
+});
+
+test("the search for room for a large value spares most popular values when marked ones were read once", () => {
+  const filler = new Filler(32 * BYTES_MAX);
+  const popular = filler.write(ORDINARY, 2);
+  const [small, large] = [2_000, 900_000].map((size) => bytesWith({ isEvictedLast: true }, size));
+
+  for (let round = 0; round < 40; round++) {
+    filler.read(popular, 1);
+    filler.read(filler.write(small!, 1.2), 1);
+    filler.set(`large:${round}`, large!);
+  }
+
+  expect(filler.missing(popular).length).toBeLessThan(popular.length / 3);
 });
 
 test("a marked value stays marked when it is copied in packed form, as from a snapshot", () => {
