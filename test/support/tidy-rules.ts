@@ -112,9 +112,10 @@ const REDIS_ROWS: readonly (readonly string[])[] = [
   ["caching", "failover", "pub-sub", "scripts"],
   ["order"],
   ["calls"],
-  ["atomic", "pipelining"],
+  ["atomic"],
   ["collections"],
   ["commands"],
+  ["pipelining"],
   ["connection", "script-worker"],
   [""],
 ];

@@ -11,12 +11,13 @@ import {
   EDIT_MEMBERS_MAX,
   packRecords,
 } from "../collections/collection-format.ts";
+import type { CollectionLimits } from "../collections/collection-limits.ts";
 import { patchOf } from "../collections/collection-patch.ts";
 import { type OpenCollection, outlineOf, wholeValueOf } from "../collections/open-collection.ts";
 import { type CollectionEdit, VALUE_FORMAT } from "../messages/values.ts";
 import { type Current, type Decision, instantAfter } from "../replica/compute-write-effect.ts";
 import { bareValue, keptUntil, withMetadataOf } from "../shared/entry-metadata.ts";
-import { applyEdit, type CollectionLimits, KIND_NAMES, MALFORMED, refusal } from "./collection-edits.ts";
+import { applyEdit, KIND_NAMES, MALFORMED, refusal } from "./collection-edits.ts";
 
 export interface EditedValue {
   /** The new value or, with a patch, its outline. */

@@ -16,6 +16,7 @@ import {
   scorePayload,
   viewOf,
 } from "../collections/collection-format.ts";
+import type { CollectionLimits } from "../collections/collection-limits.ts";
 import { editsIn } from "../collections/revision.ts";
 import { parseSelection, rangeOf } from "../collections/selection.ts";
 import { type CollectionEdit, VALUE_FORMAT } from "../messages/values.ts";
@@ -29,13 +30,6 @@ export interface Refusal {
 
 /** What an edit returns: its result, `false` if it changed nothing, or the reason why it was not applied. */
 export type EditResult = number | false | Refusal;
-
-export interface CollectionLimits {
-  readonly bytesMax: number;
-  readonly membersMax: number;
-  /** The most members that one edit may name. @default as many as any collection can have */
-  readonly editMembersMax?: number;
-}
 
 /** For a transaction's view. The limits are checked when its result is stored. */
 export const NO_LIMITS: CollectionLimits = {

@@ -10,7 +10,7 @@ import type { EditQueue } from "../keyspace/edit-queue.ts";
 import type { KeyScan } from "../keyspace/key-scan.ts";
 import type { CoreKeyspace, Wanted } from "../keyspace/keyspace.ts";
 import type { ReadReservations } from "../keyspace/read-reservations.ts";
-import type { ScriptSeries } from "../pipelining/script-series.ts";
+import type { KeyView } from "../keyspace/transaction-view.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { KeyspaceNotifications } from "../pub-sub/keyspace-notifications.ts";
 import type { PubSub } from "../pub-sub/pub-sub.ts";
@@ -94,8 +94,20 @@ export type KeyHandler = (call: Call, context: { readonly services: KeyServices 
 export interface Context {
   readonly session: Session;
   readonly services: Services;
-  /** For a script that runs in a batch. */
-  readonly series?: ScriptSeries | undefined;
+  /** For a script that runs in a batch (`pipelining/script-series.ts`). */
+  readonly series?:
+    | { run(script: ViewRun<Reply>, view: KeyView, context: Context): Promise<Reply> }
+    | undefined;
+}
+
+/** Commands that run on the private view of a transaction. */
+export interface ViewRun<T> {
+  /**
+   * Runs the commands on `view`. Called again for each retry, so it must have no other side effects.
+   *
+   * @param later What may run next on the same view, in order.
+   */
+  run(view: KeyView, context: Context, later?: readonly ViewRun<unknown>[]): Promise<T>;
 }
 
 /**

@@ -16,6 +16,7 @@ import {
   type MemberRecord,
   packRecords,
 } from "../../core/collections/collection-format.ts";
+import type { CollectionLimits } from "../../core/collections/collection-limits.ts";
 import { revisionOfPart } from "../../core/collections/revision.ts";
 import {
   OUTLINE,
@@ -27,7 +28,7 @@ import {
 } from "../../core/collections/selection.ts";
 import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { EVICTED_LAST_HEADER } from "../../core/shared/entry-metadata.ts";
-import { applyEdit, type CollectionLimits, excessOf } from "../../core/write/collection-edits.ts";
+import { applyEdit, excessOf } from "../../core/write/collection-edits.ts";
 import { type Call, callAll, forAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
 import { evictedLast } from "../keyspace/evicted-last.ts";

@@ -8,7 +8,7 @@ import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { nextTurn } from "../../io/time/real-timers.ts";
 import type { AtomicRun } from "../atomic/optimistic-commit.ts";
 import type { Call } from "../calls/command-call.ts";
-import type { Context } from "../calls/command-context.ts";
+import type { Context, ViewRun } from "../calls/command-context.ts";
 import { lockAttributes } from "../keyspace/evicted-last.ts";
 import { ask } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
@@ -73,7 +73,7 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
   }
 
   /** Runs the script, and reruns it whenever it needs a key not yet fetched. */
-  async run(view: KeyView, context: Context, later: readonly AtomicRun<unknown>[] = []): Promise<Reply> {
+  async run(view: KeyView, context: Context, later: readonly ViewRun<unknown>[] = []): Promise<Reply> {
     // An earlier command of the same MULTI may have returned these values.
     const readBefore = view.readCount;
     if (this.#ahead?.view === view) return this.#apply(this.#ahead.result, view, readBefore);
@@ -103,7 +103,7 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
   }
 
   /** The scripts at the front of the jobs. */
-  #followersIn(later: readonly AtomicRun<unknown>[]): readonly ScriptEvaluation[] {
+  #followersIn(later: readonly ViewRun<unknown>[]): readonly ScriptEvaluation[] {
     const followers: ScriptEvaluation[] = [];
     for (const job of this.#wasSkipped ? [] : later) {
       if (!(job instanceof ScriptEvaluation) || job.#wasSkipped || followers.length === FOLLOWERS_MAX) break;
