@@ -16,6 +16,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/repair/slot-copy-job.ts": { ASSIGNED_SLOTS_MAX: 48 },
   "src/core/repair/pull-handler.ts": { ANSWER_ENTRIES_MAX: 5 },
   "src/core/repair/slot-comparison.ts": { USUAL_LISTED_MAX: 12 },
+  "src/core/store/patch-history.ts": { LARGE_COPY_BYTES: 200 },
   "src/core/store/slot-walk.ts": { STEP_ENTRIES_MAX: 10 },
   "src/core/lifecycle/moved-slot-cleanup.ts": { DROPS_PER_ROUND: 32 },
   // Heartbeats rotate as in a cluster of forty nodes: it takes seconds until every peer has been pinged.
