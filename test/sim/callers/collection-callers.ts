@@ -331,7 +331,10 @@ function recordOf(kind: CollectionKind, name: string, number: number): MemberRec
 function open(value: Uint8Array | undefined, kind: CollectionKind): Collection {
   if (value === undefined) return Collection.empty(kind);
   const content = { format: VALUE_FORMAT.msgpack, value };
-  return parseSelected(content)?.found ?? Collection.open(content)!;
+  const collection = parseSelected(content)?.found ?? Collection.open(content);
+  if (collection === undefined)
+    throw new Violation("collections are linearizable", "a damaged collection was read");
+  return collection;
 }
 
 function modelledRanks(collection: Collection): number[] {
