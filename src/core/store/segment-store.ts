@@ -115,6 +115,7 @@ import { StoreMemory } from "./store-memory.ts";
 import { StoredCollections } from "./stored-collections.ts";
 import type { StoredKind, UnevictableUsage } from "./unevictable-budget.ts";
 import { HEAD, isValueHead, valueHeadOf } from "./value-head.ts";
+import { settledEntry } from "./write-intents.ts";
 
 /** A hash slot with at most this many records is dropped at once. Larger ones are freed by a later scan. */
 const EAGER_DROP_MAX = 8;
@@ -697,7 +698,11 @@ export class SegmentStore implements Store {
     if (!hasRoom || !this.#table.index.hasRoom(slot, hash)) return FULL;
     // Freeing memory may have moved or evicted the key's current record. If so, look it up again.
     const replaced = this.#log.killed === killed ? held : this.#table.find(slot, hash, key);
-    const { queue, uses } = place ?? this.#placeOf({ slot, hash, entry, held: replaced }, isCold);
+    const arrival = { slot, hash, entry, held: replaced };
+    const { queue, uses } =
+      place?.queue === TRANSACTIONS
+        ? this.#intentPlaceOf(arrival, isCold)
+        : (place ?? this.#placeOf(arrival, isCold));
     this.#table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
     if (uses === 0) this.#reclaimer.order.arrived(queue, key.length + valueBytes);
     if (isCold && options?.isCounted !== true && (queue === MAIN || queue === LAST_MAIN) && uses === 0)
@@ -804,12 +809,26 @@ export class SegmentStore implements Store {
     if (heldQueue === TOMBSTONES)
       return { queue: isCold || this.#reclaimer.ghosts.recall(hash) ? main : small, uses: 0 };
     const heldUses = usesAt(this.#log.wordsOf(held), this.#log.wordOf(held));
+    if (heldQueue === TRANSACTIONS) return { queue: heldUses === 0 ? small : main, uses: heldUses };
     const isOnProbation = heldQueue === SMALL || heldQueue === LAST_SMALL;
     const queue = isOnProbation ? small : main;
     if (isCold) return { queue, uses: heldUses };
     // A conditional write may have counted its own read.
     const isCreation = isOnProbation && heldUses <= 1 && this.#completes(held, entry);
     return { queue, uses: isCreation ? 0 : Math.min(USES_MAX, heldUses + 1) };
+  }
+
+  /**
+   * A write intent keeps the use count that its result will have, and 0 only if that is on probation. Else a
+   * flood of transactions would push out the values in use.
+   */
+  #intentPlaceOf(arrival: Arrival, isCold: boolean): Place {
+    if (!isPrepared(arrival.entry)) return { queue: TRANSACTIONS, uses: 0 };
+    const { queue, uses } = this.#placeOf(
+      { ...arrival, entry: settledEntry(arrival.entry, "committed") },
+      isCold,
+    );
+    return { queue: TRANSACTIONS, uses: queue === MAIN || queue === LAST_MAIN ? Math.max(1, uses) : uses };
   }
 
   /** Whether the write is the second half of creating an entry: a load's result, or the first TTL. */

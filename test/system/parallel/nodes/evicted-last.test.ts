@@ -84,6 +84,7 @@ const VALUE = "x".repeat(3_000);
 test.each<[string, Write]>([
   ["set with evictLast", (key) => cache.set(key, VALUE, { evictLast: true })],
   ["getOrSet", (key) => cache.getOrSet(key, () => VALUE)],
+  ["SET", commands(`set KEY ${VALUE}`)],
   ["SADD and EXPIRE", commands(`sadd KEY ${VALUE}`, "expire KEY 900")],
 ])("a flood of %s pushes out no entry in use", async (_, write) => {
   await cache.clear();
