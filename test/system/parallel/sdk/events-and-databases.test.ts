@@ -202,7 +202,7 @@ test.each([
     ["sadd k member0", "sadd"],
     ["persist k", unsure ? "sadd" : "persist"],
     ["multi,srem k member0,sadd k member_,expire k 900,exec", "sadd,expire"],
-    ["multi,expire k 800,expire other 1,exec", "expire"],
+    ["multi,expire k 800,expire other 1,exec", `${unsure}expire`],
     ["set k v ex 700", "set,expire"],
     ["set k w keepttl", "set"],
     ["del k", "del"],
