@@ -109,6 +109,7 @@ export class RingLifecycle {
       plannedRingId: cluster.targetRingId,
       // A cluster that is still being started has no writes to wait for.
       ringAgeMs: slots.hasWritten ? now.monoMs - slots.adoptedMs : Number.POSITIVE_INFINITY,
+      settlingMs: cluster.isSettled ? Math.min(slots.settledMs, now.monoMs) - slots.adoptedMs : 0,
       outdated: cluster.outdated,
       isFilled: this.#isFilled(),
     };

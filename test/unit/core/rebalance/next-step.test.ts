@@ -57,11 +57,11 @@ class Cluster {
   }
 
   /** Lets the arbiter commit. Returns the new ring's members, with "~" for a step; "" if it has to wait. */
-  commit(ringAgeMs = 1_000): string {
+  commit(ringAgeMs = 1_000, settlingMs = 0): string {
     const { records, outdated, rings } = this;
     const arbiter = arbiterOf(records.filter(({ id }) => !outdated.includes(id)));
     const changes = changesToEnact({
-      ...{ records, outdated, ringAgeMs, plan: rings.plan, isFilled: true },
+      ...{ records, outdated, ringAgeMs, settlingMs, plan: rings.plan, isFilled: true },
       self: records.find(({ id }) => id === arbiter)!,
       ringId: rings.current!.id,
       plannedRingId: rings.target?.id ?? "",
@@ -135,6 +135,17 @@ test("beside a node of the previous release, the plans are those of that release
 test("the next step waits for half a second after the last", () => {
   expect(afterFirstStep().commit(499)).toBe("");
 });
+
+test.each([
+  { settlingMs: 300, stepMs: 1_200 },
+  { settlingMs: 1_500, stepMs: 2_000 },
+])(
+  "the next step follows after $stepMs ms when the last took $settlingMs ms to settle",
+  ({ settlingMs, stepMs }) => {
+    expect(afterFirstStep().commit(stepMs - 1, settlingMs)).toBe("");
+    expect(afterFirstStep().commit(stepMs, settlingMs)).not.toBe("");
+  },
+);
 
 test("a further joiner and a further leaver wait until the steps have ended", () => {
   const cluster = afterFirstStep(new Cluster("abc").set("def", JOINING));
