@@ -10,8 +10,7 @@
 // their own. Unlike pinning, that needs no quota and fails no write. The rules are:
 //
 // 1. A marked value never fares worse than an ordinary one with the same use. A marked queue passes its turn
-//    to the ordinary queue of its kind, unless all of its oldest segment is much older. A hurried search for
-//    room may evict values in use, so it passes over the marked small queue, whose values are young.
+//    to the ordinary queue of its kind, unless all of its oldest segment is much older.
 // 2. Marked values that were used once do not push out values in use. They give way to the main queue, unless
 //    that has to make up for its own growth. So they outlast cached values, but a flood evicts only itself.
 // 3. The marked main queue gets no turn until marked values hold most of the evictable bytes.
@@ -69,14 +68,13 @@ export class EvictionOrder {
   }
 
   /** Returns the segment to evict, and counts the turn; {@link NONE} if nothing is evictable. */
-  next({ isHurried }: { readonly isHurried: boolean }): number {
+  next(): number {
     const log = this.#log;
     const growth = Math.max(0, log.liveBytes(MAIN) - this.#mainBytes) / log.pool.segmentBytes;
     this.#mainBytes = log.liveBytes(MAIN);
     this.#mainTurns = Math.min(TURNS_SAVED_MAX, this.#mainTurns + growth * TURNS_PER_SEGMENT);
     if (this.#wasSmall) this.#isMainGrowing = growth > GROWTH_MIN;
-    const due = this.#isMainOverdue() ? MAIN : this.#dueQueue();
-    const queue = isHurried && due === LAST_SMALL ? this.#insteadOfLastSmall() : due;
+    const queue = this.#isMainOverdue() ? MAIN : this.#dueQueue();
     this.#wasSmall = queue === SMALL;
     if (queue === MAIN) this.#mainTurns = Math.max(0, this.#mainTurns - 1);
     this.#smallTurns = queue === MAIN || queue === LAST_MAIN ? 0 : this.#smallTurns + 1;
@@ -106,12 +104,6 @@ export class EvictionOrder {
     return !isFlooded && small > ((small + main) * SMALL_SHARE) / 2
       ? SMALL
       : this.#firstOf(SMALL, LAST_SMALL);
-  }
-
-  #insteadOfLastSmall(): Queue {
-    const log = this.#log;
-    if (log.oldest(LAST_MAIN) !== NONE) return this.#firstOf(MAIN, LAST_MAIN);
-    return ([MAIN, SMALL] as const).find((queue) => log.oldest(queue) !== NONE) ?? LAST_SMALL;
   }
 
   /** See rule 1. The marked queue must not be empty. */

@@ -34,6 +34,11 @@ const RECORD_COST = 256;
  * others are moved. Each time this many bytes were moved (about a millisecond), that threshold rises by 1.
  */
 const COST_PER_USE = 2 ** 20;
+/**
+ * The same for the marked small queue, whose cost is counted apart. A new session that was read would
+ * otherwise be evicted because ordinary values of the same use were spared just before.
+ */
+const LAST_SMALL_COST_PER_USE = 4 * COST_PER_USE;
 /** The most segments compacted in a row before eviction starts, because compaction may free nothing. */
 const COMPACTIONS_MAX = 4;
 /** If this many compactions in a row free no segment, the gaps are only the unused tails of segments. */
@@ -102,23 +107,27 @@ export class SegmentReclaimer {
   /** Compacts or evicts about `cost` bytes. Stops early once `freeGoal` segments are free. */
   work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
     let rest = cost;
-    while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose()))
+    while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
       rest -= this.#empty(rest, { usesEvicted: 0, sparesLoads: true });
   }
 
   /** Works until `segments` segments are free. Returns false if that is impossible. */
   free(segments: number): boolean {
-    let cost = 0;
+    let [cost, lastSmallCost] = [0, 0];
     let futile = 0;
     let freeMax = this.#pool.freeCount;
     const roundsMax = COMPACTIONS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
     for (let round = 0; this.#pool.freeCount < segments; round++) {
       if (round >= roundsMax || futile >= FUTILE_COMPACTIONS_MAX) return false;
-      const usesEvicted = Math.floor(cost / COST_PER_USE);
-      const search = { mustEvict: round >= COMPACTIONS_MAX, isHurried: usesEvicted > 0 };
-      if (!this.#hasVictim() && !this.#choose(search)) return false;
+      if (!this.#hasVictim() && !this.#choose(round >= COMPACTIONS_MAX)) return false;
+      const isLastSmall = this.#recordTable.log.queueOfSegment(this.#victim) === LAST_SMALL;
+      const usesEvicted = Math.floor(
+        isLastSmall ? lastSmallCost / LAST_SMALL_COST_PER_USE : cost / COST_PER_USE,
+      );
       const sparesLoads = usesEvicted === 0 && round < this.#pool.inUse;
-      cost += this.#empty(Number.POSITIVE_INFINITY, { usesEvicted, sparesLoads });
+      const work = this.#empty(Number.POSITIVE_INFINITY, { usesEvicted, sparesLoads });
+      if (isLastSmall) lastSmallCost += work;
+      else cost += work;
       futile = this.#isEvicting || this.#pool.freeCount > freeMax ? 0 : futile + 1;
       freeMax = Math.max(freeMax, this.#pool.freeCount);
     }
@@ -152,10 +161,10 @@ export class SegmentReclaimer {
   }
 
   /** Picks the next segment to empty. */
-  #choose({ mustEvict = false, isHurried = false } = {}): boolean {
+  #choose(mustEvict: boolean): boolean {
     return (
       (!mustEvict && this.#maybeCompact(this.#extraCompactions > 0 ? GAIN_MIN / 2 : GAIN_MIN)) ||
-      this.#maybeEvict(isHurried) ||
+      this.#maybeEvict() ||
       this.#maybeCompact(0.01) ||
       this.#maybeDropTombstones()
     );
@@ -173,8 +182,8 @@ export class SegmentReclaimer {
     return this.#begin(emptiest, false);
   }
 
-  #maybeEvict(isHurried: boolean): boolean {
-    const segment = this.order.next({ isHurried });
+  #maybeEvict(): boolean {
+    const segment = this.order.next();
     return segment !== NONE && this.#begin(segment, true);
   }
 

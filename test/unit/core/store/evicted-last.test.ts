@@ -163,7 +163,7 @@ test("a flood of marked values spares those in use, and leaves room for ordinary
   expect(filler.missing(filler.write(bytesWith({ isPinned: true }), 0.5))).toEqual([]);
 });
 
-test("the search for room for a large value spares most popular values when marked ones were read once", () => {
+test("the search for room for a large value spares popular values when marked ones were read once", () => {
   const filler = new Filler(32 * BYTES_MAX);
   const popular = filler.write(ORDINARY, 2);
   const [small, large] = [2_000, 900_000].map((size) => bytesWith({ isEvictedLast: true }, size));
@@ -174,7 +174,7 @@ test("the search for room for a large value spares most popular values when mark
     filler.set(`large:${round}`, large!);
   }
 
-  expect(filler.missing(popular).length).toBeLessThan(popular.length / 3);
+  expect(filler.missing(popular).length).toBe(0);
 });
 
 test("a marked value stays marked when it is copied in packed form, as from a snapshot", () => {
