@@ -142,8 +142,11 @@ test.each([
 ])(
   "the next step follows after $stepMs ms when the last took $settlingMs ms to settle",
   ({ settlingMs, stepMs }) => {
-    expect(afterFirstStep().commit(stepMs - 1, settlingMs)).toBe("");
-    expect(afterFirstStep().commit(stepMs, settlingMs)).not.toBe("");
+    const joining = () => afterFirstStep(new Cluster("abc").set("def", JOINING));
+
+    expect(joining().commit(stepMs - 1, settlingMs)).toBe("");
+    expect(joining().commit(stepMs, settlingMs)).not.toBe("");
+    expect(afterFirstStep().commit(500, settlingMs), "with leaving members").not.toBe("");
   },
 );
 
