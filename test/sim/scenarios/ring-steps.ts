@@ -175,16 +175,21 @@ function awaitStep({ world }: Stage): boolean {
   return hasStep();
 }
 
-/** A joiner becomes ready with the last step, unless it has been since its probation. It then stays ready. */
+/**
+ * A joiner becomes ready with the last step, unless it has been since its probation, or has missed a member
+ * for which the steps wait. It then stays ready.
+ */
 function checkReadiness(): World["onEvent"] {
   const ready = new Set<NodeProcess>();
-  return (node, { type }) => {
-    if (type !== "settled" && type !== "ringChanged") return;
+  const hasMissedMember = new Set<NodeProcess>();
+  return (node, event) => {
+    if (event.type === "memberLiveness" && event.liveness !== "alive") hasMissedMember.add(node);
+    if (event.type !== "settled" && event.type !== "ringChanged") return;
     const { isReady, members } = node.status!;
     const own = members.find(({ id }) => id === node.id)!;
     if (own.transit?.role !== "entering") return;
-    const hadProbation = node.options!.probationMs > 0;
-    if (isReady ? !hadProbation : ready.has(node))
+    const mayBeReady = node.options!.probationMs > 0 || hasMissedMember.has(node);
+    if (isReady ? !mayBeReady : ready.has(node))
       throw new Violation("readiness", `${node.id} is ready: ${isReady}`);
     if (isReady) ready.add(node);
   };
