@@ -1,11 +1,11 @@
 // Copy speed and volume in a deploy, on virtual time.
 
 import { beforeAll, expect, test } from "vitest";
-import type { Hashes } from "../../src/base/hashing/hash.ts";
-import { loadHashes } from "../../src/io/hashes.ts";
-import { callAll } from "./callers/load.ts";
-import type { Operation } from "./world/client-adapter.ts";
-import { World } from "./world/world.ts";
+import type { Hashes } from "../../../src/base/hashing/hash.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { callAll } from "../callers/load.ts";
+import type { Operation } from "../world/client-adapter.ts";
+import { World } from "../world/world.ts";
 
 const BLUE = ["n1", "n2", "n3"];
 const GREEN = ["n4", "n5", "n6"];
