@@ -1,5 +1,5 @@
 // Provides the dashboard's HTML. When run from source it is built on first request. The published package
-// replaces this file with the prebuilt page (`build/replacements.ts`).
+// replaces this file with the prebuilt page (`.build/replacements.ts`).
 
 import type { Page } from "./build-page.ts";
 

@@ -1,5 +1,5 @@
 // The source text of the background process. The build replaces this file with one that loads or contains the
-// bundled `host-main.ts` (`build/replacements.ts`).
+// bundled `host-main.ts` (`.build/replacements.ts`).
 
 import { createRequire } from "node:module";
 

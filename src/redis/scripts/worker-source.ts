@@ -1,5 +1,5 @@
 // The entry program of the script worker thread. The build replaces this file with one that loads or
-// contains the bundled `script-worker/worker-main.ts` (`build/replacements.ts`).
+// contains the bundled `script-worker/worker-main.ts` (`.build/replacements.ts`).
 
 /** Returns the CommonJS source that the script worker thread evaluates at startup. */
 export function threadProgram(): string {

@@ -1,4 +1,4 @@
-// The release and commit of the running code. The bundler injects them (`build/main.ts`).
+// The release and commit of the running code. The bundler injects them (`.build/main.ts`).
 
 declare const BUILD_NAME: string | undefined;
 

@@ -7,7 +7,7 @@ import { dirname, isAbsolute, join, relative } from "node:path";
 import { promisify } from "node:util";
 
 /** Has the declarations of all sources during the build. */
-const ALL = "node_modules/.types";
+const ALL = "dist/all-types";
 
 /** Writes the declarations that a program can reach from the entry points. */
 export async function writeDeclarations(entries: readonly string[]): Promise<void> {
