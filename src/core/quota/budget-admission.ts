@@ -21,13 +21,15 @@ const HEADER_GROWTH_BYTES = 24;
 /** Values that one commit leaves in place need no room, up to this share of the memory. */
 const IN_PLACE_SHARE_MAX = 0.8;
 
+type Write = Pick<WriteRequest, "key" | "change" | "attempt">;
+
 interface AdmissionParts {
   readonly store: Store;
   readonly view: ClusterView;
 }
 
 /** Says why this node has no room for the write; `undefined` if it has, or the write needs none. */
-export function budgetRefusal(request: WriteRequest, parts: AdmissionParts): string | undefined {
+export function budgetRefusal(request: Write, parts: AdmissionParts): string | undefined {
   const growth = growthOf(request, parts);
   if (growth === 0) return undefined;
   const kind = request.change.type === "set" ? "lock" : "transaction";
@@ -42,7 +44,7 @@ export function budgetRefusal(request: WriteRequest, parts: AdmissionParts): str
   return `The transaction needs ${formatBytes(growth)} on ${node}, which has room for ${formatBytes(room)} beside ${held}: use fewer keys, or set memory to at least ${neededMiB}mb`;
 }
 
-function growthOf({ key, change, attempt }: WriteRequest, parts: AdmissionParts): number {
+function growthOf({ key, change, attempt }: Write, parts: AdmissionParts): number {
   const { store, view } = parts;
   if (change.type === "put") {
     if (!isPrepared(change)) return 0;

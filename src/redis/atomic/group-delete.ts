@@ -7,6 +7,8 @@
 // 2. Commit the other writes, which include the index, if their keys are unchanged (`index-rebase.ts`).
 // 3. Delete the entries again. One that was rewritten during step 1 may have left the index unchanged,
 //    because it was already a member, and step 2 has now removed it from there.
+//
+// No step runs if step 2 would meet a limit (`commit-trial.ts`).
 
 import type { Failure } from "../../core/messages/replies.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";

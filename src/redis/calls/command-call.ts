@@ -121,7 +121,7 @@ export class Call implements Waiter {
     if (error instanceof CommandError) this.done(replyToError(error));
     else {
       onBug(error);
-      this.done(new ErrorReply("ERR internal error: see the node's log"));
+      this.done(new ErrorReply("ERR internal error: see the node's log", { aborts: true }));
     }
   }
 

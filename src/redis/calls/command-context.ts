@@ -73,6 +73,7 @@ export interface Services {
   readonly port: number;
   readonly runId: string;
   readonly valueBytesMax: number;
+  readonly collectionBytesMax: number;
   readonly memoryBytes: number;
   readonly connectionsMax: number;
   status(): NodeStatus;

@@ -13,7 +13,7 @@ import {
 import { BIT } from "../scripts/lua/bit-library.ts";
 import { WIDE_INTEGERS } from "../scripts/lua/int64-wrappers.ts";
 import { fromJson, toJson } from "../scripts/lua/json.ts";
-import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue } from "../scripts/lua/lua.ts";
+import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue, VALUES_MAX } from "../scripts/lua/lua.ts";
 import { type Libraries, LuaBroken } from "../scripts/lua/lua-stack.ts";
 import { unpackAll, unpackLimit, unpackOne } from "../scripts/lua/msgpack-decoder.ts";
 import { packMessages } from "../scripts/lua/msgpack-encoder.ts";
@@ -81,6 +81,7 @@ export class WorkerJobHandler {
       if (outcome === "memory") throw new LuaBroken(String(value));
       if (this.#run?.abortedBy !== undefined)
         return aborted(id, `${this.#run.abortedBy}; the script wrote nothing`);
+      if (lua.isOverValues) return aborted(id, `ERR ${killedAt(`${VALUES_MAX} returned or encoded values`)}`);
       if (outcome === "error") return failed(id, withPosition(String(value), sha, Number(line)));
       return { id, kind: "done", ...(this.#run?.result(value, this.#writer) ?? NOTHING) };
     } catch (error) {

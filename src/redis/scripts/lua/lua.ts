@@ -64,7 +64,7 @@ export class LuaStopped extends Error {}
 /** Maximum nesting of a Lua table that is converted to JavaScript. Deeper tables become {@link TOO_DEEP}. */
 const DEPTH_MAX = 100;
 /** Maximum table entries converted to JavaScript during one {@link Lua.call}. */
-const VALUES_MAX = 1_000_000;
+export const VALUES_MAX = 1_000_000;
 const PAGE_BYTES = 65_536;
 /** Instructions between two checks of the instruction limit. */
 const HOOK_STEPS = 10_000;
@@ -112,6 +112,11 @@ export class Lua {
     this.#function = this.#addFunction(CALL_ADAPTER, (state: Pointer) => this.#called(state));
     this.#bind("bind", this.#state);
     if (lua.lua_pcall(this.#state, 1, 1, 0) !== 0) throw new Error(String(this.#read(-1, 0)));
+  }
+
+  /** Whether the last call converted too many values. Redis has no such limit. */
+  get isOverValues(): boolean {
+    return this.#values > VALUES_MAX;
   }
 
   get memoryBytes(): number {

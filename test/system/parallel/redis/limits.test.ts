@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { encode, type RawRedis } from "../../../support/raw-redis.ts";
-import { closeDialled, dial, startThree, stopNodes } from "../../../support/redis-nodes.ts";
+import { closeDialled, dial, start, startThree, stopNodes } from "../../../support/redis-nodes.ts";
 
 type Command = readonly string[];
 
@@ -22,11 +22,15 @@ afterAll(async () => {
   await stopNodes();
 });
 
+function send(...commands: readonly Command[]): Promise<string[]> {
+  return sendTo(redis, ...commands);
+}
+
 /** Sends the commands in one pipeline, and returns their replies. */
-async function send(...commands: readonly Command[]): Promise<string[]> {
-  for (const words of commands) redis.write(encode(words.map((word) => Buffer.from(word))));
+async function sendTo(connection: RawRedis, ...commands: readonly Command[]): Promise<string[]> {
+  for (const words of commands) connection.write(encode(words.map((word) => Buffer.from(word))));
   const replies: string[] = [];
-  for (const _ of commands) replies.push(await redis.reply());
+  for (const _ of commands) replies.push(await connection.reply());
   return replies;
 }
 
@@ -62,6 +66,7 @@ test.each([
   ["memory", "pcall(string.rep, 'x', 2^27) return 1"],
   ["value size", "redis.pcall('set', 'big', string.rep('x', 200000)) return 1"],
   ["message size", "redis.pcall('publish', 'channel', string.rep('x', 200000)) return 1"],
+  ["returned values", "local t = {} for i = 0, 1000000 do t[i + 1] = i end return t"],
   [
     "members",
     "local t = {} for i = 1, 5000 do t[i] = i end for i = 1, 60 do redis.pcall('rpush', 'list', unpack(t)) end",
@@ -71,6 +76,48 @@ test.each([
 
   expect(replies.at(-1)).toMatch(/^-EXECABORT /);
   expect(await send(["exists", "entry"])).toEqual([":0\r\n"]);
+});
+
+describe("A script that deletes a group of keys", () => {
+  const ENTRIES = Array.from({ length: 150 }, (_, index) => `flushed:${index}`);
+  const FLUSH = "for _, key in ipairs(redis.call('smembers', 'tag')) do redis.call('del', key) end";
+  const flushAnd = (rest: string): Command => ["eval", `${FLUSH} redis.call('del', 'tag') ${rest}`, "0"];
+  const PUSH: Command = ["rpush", "log", MORE];
+  const fillGroup = (): Promise<string[]> =>
+    send(["mset", ...ENTRIES.flatMap((key) => [key, "1"])], ["sadd", "tag", ...ENTRIES]);
+
+  beforeAll(() => send(["rpush", "log", NEARLY_FULL]));
+
+  test.each<[string, readonly Command[]]>([
+    ["a collection that it changes", [flushAnd("redis.call('rpush', 'log', string.rep('y', 2000))")]],
+    ["a collection that its transaction changes", [["multi"], PUSH, flushAnd(""), ["exec"]]],
+    ["its values together", [flushAnd("for i = 1, 3 do redis.call('set', i, string.rep('x', 90000)) end")]],
+  ])("deletes none at the size limit of %s", async (_limit, commands) => {
+    await fillGroup();
+
+    const replies = await send(...commands, ["exists", "tag", ...ENTRIES]);
+
+    expect(replies.slice(-2)).toEqual([expect.stringMatching(/^-.* allowed(: .* keys)?\r\n$/), ":151\r\n"]);
+  });
+
+  test("commits when a collection stays just below its limit", async () => {
+    await fillGroup();
+    const rest = "redis.call('rpush', 'log', string.rep('y', 2000)) redis.call('lpop', 'log') return 1";
+
+    expect(await send(flushAnd(rest), ["exists", "tag", ...ENTRIES])).toEqual([":1\r\n", ":0\r\n"]);
+  });
+
+  test("commits a value without a TTL when their quota is full", async () => {
+    const full = await dial(await start({ name: "full", memory: "16mb", eviction: "volatile" }));
+    await sendTo(full, ...ENTRIES.map((key) => ["set", key, "1", "ex", "600"]));
+    for (let index = 0, size = 500_000; size > 1_000; index++)
+      if ((await sendTo(full, ["set", `kept:${index}`, "x".repeat(size)]))[0]!.startsWith("-OOM")) size >>= 1;
+    const script = "redis.call('del', unpack(ARGV)) return redis.call('set', 'last', string.rep('x', 9000))";
+
+    const replies = await sendTo(full, ["eval", script, "0", ...ENTRIES], ["exists", "last", ...ENTRIES]);
+
+    expect(replies).toEqual(["+OK\r\n", ":1\r\n"]);
+  });
 });
 
 test("EXEC commits the other commands when one fails as it would in Redis", async () => {
