@@ -4,7 +4,7 @@ import type { NodeStatus } from "../core/status.ts";
 import { monotonicMs } from "../io/time/clock.ts";
 import type { LocalNetwork } from "./cluster-options.ts";
 import type { ClusterRecord, LocalNode } from "./cluster-record.ts";
-import { namesMissingNodes, needsOtherNodes, notReadyReason, unsafeReason } from "./node-health.ts";
+import { missesMembers, needsOtherNodes, type Refusal, whyNotReady, whyUnsafe } from "./node-health.ts";
 import { fetchNodeStatus } from "./node-http.ts";
 import { LocalClusterError } from "./state-directory.ts";
 import { waitFor } from "./wait.ts";
@@ -85,12 +85,12 @@ export class ClusterMonitor {
     let waitsFor = "";
     let unblockedMs = monotonicMs();
     const isOver = async (): Promise<boolean> => {
-      const unready = await this.#notReadyReason(name, address);
-      if (unready !== waitsFor && namesMissingNodes(unready)) options.onProgress?.(`${name} ${unready}`);
-      waitsFor = unready;
-      const isBlocked = options.mayBeBlocked === true && needsOtherNodes(unready) && this.#isAnyNodeDown();
+      const { reason = "", status } = (await this.#whyNotReady(name, address)) ?? {};
+      if (reason !== waitsFor && status && missesMembers(status)) options.onProgress?.(`${name} ${reason}`);
+      waitsFor = reason;
+      const isBlocked = options.mayBeBlocked && status && needsOtherNodes(status) && this.#isAnyNodeDown();
       if (!isBlocked) unblockedMs = monotonicMs();
-      return unready === "" || monotonicMs() - unblockedMs >= BLOCKED_MS_MAX;
+      return reason === "" || monotonicMs() - unblockedMs >= BLOCKED_MS_MAX;
     };
     await waitFor(isOver, {
       what: `${name} to be ready`,
@@ -130,10 +130,10 @@ export class ClusterMonitor {
     return baseMs * Math.max(1, this.#record.nodes().length / TIMEOUT_SCALE_NODES);
   }
 
-  /** Returns the node's reason for not being ready, or "". @throws {LocalClusterError} if it has exited */
-  async #notReadyReason(name: string, address: string): Promise<string> {
-    const reason = await notReadyReason(address);
-    if (this.#record.stateOf(name) !== "gone") return reason;
+  /** Returns the node's reason for not being ready, if any. @throws {LocalClusterError} if it has exited */
+  async #whyNotReady(name: string, address: string): Promise<Refusal | undefined> {
+    const refusal = await whyNotReady(address, this.#record.http());
+    if (this.#record.stateOf(name) !== "gone") return refusal;
     throw new LocalClusterError(
       `${name} exited during start-up: ${this.#record.directory.logTail(name, 1)} (its log is ${this.#record.directory.logFile(name)})`,
     );
@@ -143,8 +143,8 @@ export class ClusterMonitor {
   async #unsafeNodes(): Promise<string[]> {
     const nodes = this.reachableNodes();
     if (nodes.length === 0) return ["no node is running"];
-    const reasons = await Promise.all(nodes.map((node) => unsafeReason(node.address)));
-    return reasons.flatMap((reason, index) => (reason === "" ? [] : [`${nodes[index]!.name}: ${reason}`]));
+    const refusals = await Promise.all(nodes.map((node) => whyUnsafe(node.address, this.#record.http())));
+    return refusals.flatMap((each, index) => (each ? [`${nodes[index]!.name}: ${each.reason}`] : []));
   }
 
   /** Returns the nodes that should detect this one's failure: the main part, unless the node runs in it. */

@@ -16,7 +16,7 @@ import { CacheError } from "../base/errors.ts";
 import { formatDuration } from "../base/text/units.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import { isInRing } from "../core/messages/members.ts";
-import type { NodeStatus } from "../core/status.ts";
+import { type NodeStatus, verdictWordOf } from "../core/status.ts";
 import { loadHashes } from "../io/hashes.ts";
 import { deferred, until, withTimeout } from "./async-helpers.ts";
 import type { CreateCore } from "./core-factory.ts";
@@ -27,12 +27,13 @@ import { NodeComponents, type ShellSetup } from "./node-components.ts";
 import type { FinalState, NodeHosting } from "./node-hosting.ts";
 import { nameByAddress } from "./node-name.ts";
 import { adaptLogger } from "./observability/application-logger.ts";
-import { createHttpServer, type HttpPages, servePages, type Verdict } from "./observability/http.ts";
+import { createHttpServer, type HttpPages, servePages } from "./observability/http.ts";
 import { createLogger, type NodeLogger } from "./observability/logger.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "./options.ts";
 import { warnIfMemoryLimitLow } from "./resources/entry-allocator.ts";
 import { affordableConnections } from "./resources/file-descriptors.ts";
 import { RestoredStore } from "./restored-store.ts";
+import { filterStatus } from "./security/authorization.ts";
 import { Credentials } from "./security/credentials.ts";
 import { secureContext } from "./security/tls.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -439,28 +440,30 @@ class NodeServer implements RunningServer {
     return {
       health: () =>
         this.#bug === undefined
-          ? { isGood: true, line: "ok" }
-          : { isGood: false, line: "stopped by a bug, see the log" },
-      ready: (needsQuorum) => this.#readiness(needsQuorum),
+          ? { isGood: true, verdict: "ok" }
+          : { isGood: false, verdict: "stopped by a bug, see the log" },
+      ready: (needsQuorum) => {
+        const reason = this.#notReadyReason(needsQuorum);
+        return reason === undefined
+          ? { isGood: true, verdict: "ready" }
+          : { isGood: false, verdict: "not ready", line: `not ready: ${reason}` };
+      },
       safe: async () => {
         const { isSafe, verdict } = await this.#shell.checkSafety();
-        return { isGood: isSafe, line: verdict };
+        return { isGood: isSafe, verdict: verdictWordOf(verdict), line: verdict };
       },
-      status: () => this.status(),
+      status: (grants) => filterStatus(this.status(), grants),
       metrics: (options) => this.#shell.metrics(options),
       browser: (request) => pageAnswer(request, this.#shell.page),
     };
   }
 
-  #readiness(needsQuorum: boolean): Verdict {
-    if ((this.#closing ?? this.#stopping) !== undefined)
-      return { isGood: false, line: "not ready: stopping" };
-    if (this.#shell.clusterId === "")
-      return { isGood: false, line: "not ready: no cluster yet, see the log" };
+  #notReadyReason(needsQuorum: boolean): string | undefined {
+    if ((this.#closing ?? this.#stopping) !== undefined) return "stopping";
+    if (this.#shell.clusterId === "") return "no cluster yet, see the log";
     const { isReady, verdict } = this.status();
-    if (isReady && needsQuorum && !this.#shell.hasQuorum)
-      return { isGood: false, line: "not ready: this node cannot reach half of the ring" };
-    return { isGood: isReady, line: isReady ? "ready" : `not ready: ${verdict}` };
+    if (!isReady) return verdict;
+    return needsQuorum && !this.#shell.hasQuorum ? "this node cannot reach half of the ring" : undefined;
   }
 
   #closedError(): CacheError {

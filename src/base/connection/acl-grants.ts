@@ -3,8 +3,10 @@
 // can reject a forbidden bulk call before sending any part of it.
 //
 // Anything not granted is denied. A command on keys needs grants for both its class and its keys' prefixes.
+// A key can be a secret, such as a session ID. So its name, and any part of it, needs the right to read it.
 
 import { isWithin } from "../keys/nested-names.ts";
+import { clientKeyOf } from "../keys/redis-key-encoding.ts";
 
 /** The command classes, in their canonical order. */
 export const COMMAND_CLASSES = ["read", "write", "delete", "admin", "cluster"] as const;
@@ -41,6 +43,11 @@ export function mayUse(grants: Grants | undefined, commandClass: CommandClass): 
 /** Whether the command class is granted for this key. */
 export function mayUseKey(grants: Grants | undefined, commandClass: CommandClass, key: string): boolean {
   return grants === undefined || (grants.classes.includes(commandClass) && hasGrantedPrefix(grants, key));
+}
+
+/** Whether the user may learn this stored key, or this start of stored keys, in whichever database. */
+export function maySeeKey(grants: Grants | undefined, stored: string): boolean {
+  return mayUseKey(grants, "read", clientKeyOf(stored));
 }
 
 /** Whether the command class is granted for all keys. */

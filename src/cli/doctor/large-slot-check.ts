@@ -1,5 +1,6 @@
 // The `ringhold doctor` check for slots that unbalance the cluster. Pure.
 
+import { describeKey } from "../../base/keys/redis-key-encoding.ts";
 import { formatCount } from "../../base/text/text-table.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { Finding } from "./finding.ts";
@@ -11,9 +12,10 @@ export function checkLargeSlots(statuses: readonly NodeStatus[]): readonly Findi
   );
   return [...bySlot.values()].map(({ slot, entries, keyPrefix }) => {
     const nodes = statuses.filter(({ largeSlot }) => largeSlot?.slot === slot).map(({ id }) => id);
+    const example = keyPrefix === "" ? "" : `, as in ${JSON.stringify(describeKey(keyPrefix))}`;
     return {
       degree: "risk",
-      what: `slot ${slot} unbalances the cluster with ${formatCount(entries)} keys on ${nodes.sort().join(", ")}: they share a hash tag, as in ${JSON.stringify(keyPrefix)}`,
+      what: `slot ${slot} unbalances the cluster with ${formatCount(entries)} keys on ${nodes.sort().join(", ")}: they share a hash tag${example}`,
       cure: 'unless they must share a slot, put {} before their first brace, as in cache.view("products{}:")',
     };
   });

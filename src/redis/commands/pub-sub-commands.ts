@@ -10,6 +10,7 @@ import { ManyReplies, PushReply, type Reply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
 import { checkEventChannel } from "../pub-sub/key-change-to-notification.ts";
 import { channelBytes, channelText, PATTERNS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../pub-sub/pub-sub.ts";
+import { maySeeChannel } from "../session/authorization.ts";
 import { type Session, subscriptionCount } from "../session/session.ts";
 
 /**
@@ -104,12 +105,12 @@ function publishing(isSharded: boolean): Handler {
 }
 
 function listingChannels(isSharded: boolean): Handler {
-  return async (call, { services }) => {
+  return async (call, { services, session }) => {
     const pattern = call.args[2] ?? Buffer.from("*");
     checkPattern(pattern);
     const list = new ReplyList();
-    for (const channel of await services.listeners.channels(pattern, isSharded))
-      list.add(channelBytes(channel));
+    for (const channel of (await services.listeners.channels(pattern, isSharded)).map(channelBytes))
+      if (maySeeChannel(session.access?.grants, channel)) list.add(channel);
     return list.items;
   };
 }

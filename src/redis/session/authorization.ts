@@ -65,6 +65,8 @@ const FOR_ADMINS: ReadonlySet<string> = new Set([
   ...["script|flush", "script|kill"],
 ]);
 
+const KEYSPACE_CHANNEL = /^__keyspace@\d+__:/;
+
 /** Returns a NOPERM error if the user may not run the request, and otherwise `undefined`. */
 export function checkAccess(spec: CommandSpec, request: Request, access: Access): ErrorReply | undefined {
   const { grants } = access;
@@ -75,6 +77,11 @@ export function checkAccess(spec: CommandSpec, request: Request, access: Access)
   );
 }
 
+/** Whether the user may learn that a channel has subscribers. A keyspace channel stands for its key. */
+export function maySeeChannel(grants: Grants | undefined, channel: Uint8Array): boolean {
+  return mayUseKey(grants, "read", text(channel).replace(KEYSPACE_CHANNEL, ""));
+}
+
 function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean {
   const args = request.all;
   const { name, flags } = spec;
@@ -82,6 +89,9 @@ function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean
   if (allKeys !== undefined) return mayUseAllKeys(grants, allKeys);
   if (LISTING.has(name)) return mayUse(grants, "read");
   if (name === "client|tracking") return mayTrack(args, grants);
+  // The number of subscribers would confirm a guessed name.
+  if (name.endsWith("numsub") && !args.slice(2).every((channel) => maySeeChannel(grants, channel)))
+    return false;
   if (flags.includes("admin") || FOR_ADMINS.has(name)) return mayUse(grants, "admin");
   if (name === "subscribe" || name === "psubscribe") {
     // A keyspace notification channel needs only the `read` permission. Access to each key is checked later,

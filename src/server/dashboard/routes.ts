@@ -1,9 +1,9 @@
 // The dashboard's HTTP routes: the page at `/`, and its API under `/page/`. All are read-only, so cross-site
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
-import { type Grants, hasGrantedPrefix, mayUseKey } from "../../base/connection/acl-grants.ts";
+import { type Grants, maySeeKey } from "../../base/connection/acl-grants.ts";
 import type { CopyState } from "../../core/read/key-state.ts";
-import type { KeyReport, SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
+import type { ClusterReport, KeyReport, SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";
 
@@ -63,16 +63,17 @@ export async function pageAnswer(
   return await (path === "/page/key" ? keyAnswer : copyAnswer)(key, access.grants, sources);
 }
 
-/** Removes the keys and prefixes of other users from a `ClusterReport` in JSON. */
-function withGrantedKeys(report: string, grants: Grants | undefined): string {
-  if (hasGrantedPrefix(grants, "")) return report;
-  const isGranted = (item: readonly [key: string, amount: number] | { readonly prefix: string }): boolean =>
-    hasGrantedPrefix(grants, "prefix" in item ? item.prefix : item[0]);
-  return JSON.stringify(JSON.parse(report), (name, value: unknown) =>
-    ["busiest", "largest", "prefixes"].includes(name) && Array.isArray(value)
-      ? value.filter(isGranted)
-      : value,
-  );
+/** Removes the keys and prefixes that the user may not read from a `ClusterReport` in JSON. */
+function withGrantedKeys(text: string, grants: Grants | undefined): string {
+  if (maySeeKey(grants, "")) return text;
+  const report = JSON.parse(text) as ClusterReport;
+  const nodes = report.nodes.map((node) => ({
+    ...node,
+    busiest: node.busiest.filter(([key]) => maySeeKey(grants, key)),
+    largest: node.largest.filter(([key]) => maySeeKey(grants, key)),
+    prefixes: node.prefixes.filter(({ prefix }) => maySeeKey(grants, prefix)),
+  }));
+  return JSON.stringify({ ...report, nodes } satisfies ClusterReport);
 }
 
 async function searchAnswer(
@@ -83,19 +84,19 @@ async function searchAnswer(
   if (Buffer.byteLength(prefix) > KEY_BYTES_MAX)
     return { status: 400, type: TEXT, body: `Invalid prefix: pass at most ${KEY_BYTES_MAX} bytes\n` };
   // Permissions are granted by prefix, so checking the search prefix as a key covers all matching keys.
-  if (mayUseKey(grants, "read", prefix)) return json(JSON.stringify(await sources.search(prefix)));
+  if (maySeeKey(grants, prefix)) return json(JSON.stringify(await sources.search(prefix)));
   const problem = "Your user may not list these keys: search within a prefix that it may read";
   return json(JSON.stringify({ keys: [], hasMore: false, problem } satisfies SearchReport));
 }
 
 async function keyAnswer(key: string, grants: Grants | undefined, sources: PageSources): Promise<Answer> {
-  if (!mayUseKey(grants, "read", key))
+  if (!maySeeKey(grants, key))
     return json(JSON.stringify({ key, slot: 0, replicas: [], outcome: "forbidden" } satisfies KeyReport));
   return json(JSON.stringify(await sources.key(key)));
 }
 
 function copyAnswer(key: string, grants: Grants | undefined, sources: PageSources): Answer {
-  if (mayUseKey(grants, "read", key)) return json(JSON.stringify(sources.copy(key)));
+  if (maySeeKey(grants, key)) return json(JSON.stringify(sources.copy(key)));
   return { status: 403, type: TEXT, body: "This user may not read the key\n" };
 }
 

@@ -5,7 +5,7 @@
 // A key's share counts only its own samples. A quiet node samples every read, and a busy one fewer: a sample
 // then stands for many.
 
-import { hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
+import { maySeeKey } from "../../base/connection/acl-grants.ts";
 import { describeKey } from "../../base/keys/redis-key-encoding.ts";
 import { escapeControls } from "../../base/text/escape-controls.ts";
 import { maskKey } from "./mask-key.ts";
@@ -89,8 +89,9 @@ export class HotKeys {
     for (const [stored, share] of this.top()) {
       const key = describeKey(stored);
       // The format has an escape of its own only for the line feed.
-      const label = hasWholeKeys ? key.replaceAll(/[^\n]+/g, escapeControls) : maskKey(key);
-      if (!hasGrantedPrefix(grants, key) || labels.has(label)) continue;
+      const name = hasWholeKeys ? key.replaceAll(/[^\n]+/g, escapeControls) : maskKey(key);
+      const label = maySeeKey(grants, stored) ? name : "*";
+      if (labels.has(label)) continue;
       labels.add(label);
       writer.sample("ringhold_hot_key_share", { key: label }, share);
     }

@@ -2,6 +2,7 @@
 // short timeouts, small headers, a connection limit and no request bodies. If the cluster has a secret,
 // endpoints that reveal cluster state require a login: a derived password or that secret (`Bearer` or
 // `Basic`), a user with the `admin` permission (`Basic`), or a proof of either secret (`http-proof.ts`).
+// Probes answer anyone, but give their reason, which can name members, only to those who may read the status.
 
 import {
   createServer,
@@ -11,7 +12,7 @@ import {
   type ServerResponse,
 } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { mayUse } from "../../base/connection/acl-grants.ts";
+import { type Grants, mayUse } from "../../base/connection/acl-grants.ts";
 import { isLoopbackHost, parseAddress } from "../../base/connection/address.ts";
 import { CONNECTION_LIMITS, type ConnectionLimit } from "../../io/flow-control/connection-limits.ts";
 import { type Access, OPEN_ACCESS } from "../../io/links/link.ts";
@@ -38,7 +39,10 @@ const HEADER_BYTES_MAX = 8 * 1024;
 
 export interface Verdict {
   readonly isGood: boolean;
-  readonly line: string;
+  /** A fixed word or two, which anyone may read. */
+  readonly verdict: string;
+  /** The verdict with its reason, if it has one. */
+  readonly line?: string;
 }
 
 /** The content of the HTTP endpoints. The methods are called for each request. */
@@ -49,8 +53,8 @@ export interface HttpPages {
   ready(needsQuorum: boolean): Verdict;
   /** Whether the cluster can lose any one node now without losing data. */
   safe(): Promise<Verdict>;
-  /** The body of `/status`: any JSON-serialisable value. */
-  status(): unknown;
+  /** The body of `/status`: any JSON-serialisable value, as a user with these grants may see it. */
+  status(grants: Grants | undefined): unknown;
   /** The body of `/metrics`, in the Prometheus text format. */
   metrics(options: MetricsOptions): string;
   /** The dashboard's routes; resolves to `undefined` for other paths. */
@@ -192,12 +196,14 @@ function answerTo(
   const { headers, url = "" } = request;
   const query = url.includes("?") ? url.slice(url.indexOf("?") + 1) : "";
   const parameters = new URLSearchParams(query);
-  if (path === "/healthz") return verdict(pages.health());
-  if (path === "/readyz") return verdict(pages.ready(parameters.get("quorum") === "true"));
-  if (path === "/safez") return pages.safe().then(verdict);
   // DNS rebinding protection: a malicious web page can reach this port under its own domain name, without an
   // Origin header. A node without a secret listens on loopback only, so Host must name a loopback host.
-  if (!guard.isSecured && !isLocalHostHeader(host))
+  const isForeign = !guard.isSecured && !isLocalHostHeader(host);
+  const isAdmin = !isForeign && access !== undefined && mayUse(access.grants, "admin");
+  if (path === "/healthz") return probeAnswer(pages.health(), isAdmin);
+  if (path === "/readyz") return probeAnswer(pages.ready(parameters.get("quorum") === "true"), isAdmin);
+  if (path === "/safez") return pages.safe().then((verdict) => probeAnswer(verdict, isAdmin));
+  if (isForeign)
     return {
       status: 403,
       type: TEXT,
@@ -211,10 +217,13 @@ function answerTo(
     const challenges = { "www-authenticate": CHALLENGES, [CHALLENGE_HEADER]: challengeAt(wallMs()) };
     return { status: 401, type: TEXT, body: "The cluster's secret is required\n", headers: challenges };
   }
-  if (!mayUse(access.grants, "admin"))
-    return { status: 403, type: TEXT, body: "This user lacks the admin permission\n" };
+  if (!isAdmin) return { status: 403, type: TEXT, body: "This user lacks the admin permission\n" };
   if (path === "/status")
-    return { status: 200, type: "application/json", body: `${JSON.stringify(pages.status())}\n` };
+    return {
+      status: 200,
+      type: "application/json",
+      body: `${JSON.stringify(pages.status(access.grants))}\n`,
+    };
   if (path === "/metrics") {
     const hasWholeKeys = parameters.get("keys") === "true";
     return {
@@ -235,8 +244,8 @@ function remoteOf({ socket }: IncomingMessage): string {
   return `${socket.remoteAddress}:${socket.remotePort}`;
 }
 
-function verdict({ isGood, line }: Verdict): Answer {
-  return { status: isGood ? 200 : 503, type: TEXT, body: `${line}\n` };
+function probeAnswer({ isGood, verdict, line = verdict }: Verdict, isAdmin: boolean): Answer {
+  return { status: isGood ? 200 : 503, type: TEXT, body: `${isAdmin ? line : verdict}\n` };
 }
 
 function accessIn(guard: HttpGuard, header = "", target = ""): Access | undefined {

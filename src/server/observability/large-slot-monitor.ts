@@ -57,7 +57,7 @@ export class LargeSlotMonitor {
     if (this.largeSlot === undefined || nowMs - this.#warnedMs < WARNING_SPACING_MS) return;
     this.#warnedMs = nowMs;
     logger.warn(
-      { ...this.largeSlot, keyPrefix: maskKey(this.largeSlot.keyPrefix) },
+      { ...this.largeSlot, keyPrefix: maskKey(describeKey(this.largeSlot.keyPrefix)) },
       'one slot unbalances the cluster, because its keys have the same {hash tag}: put {} before it, as in cache.view("products{}:")',
     );
   }
@@ -68,7 +68,7 @@ export class LargeSlotMonitor {
     if (entries < Math.max(ENTRIES_MIN, SHARE_MIN * store.stats().entries)) return undefined;
     let left = KEYS_READ_MAX;
     for (const { key } of store.heads(slot)) {
-      const [prefix] = /^[^{]*\{[^}]+\}/.exec(describeKey(key)) ?? [];
+      const [prefix] = /^[^{]*\{[^}]+\}/.exec(key) ?? [];
       if (prefix !== undefined) return { slot, entries, keyPrefix: prefix.slice(0, PREFIX_LENGTH_MAX) };
       if (--left === 0) break;
     }

@@ -8,7 +8,7 @@ export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 export interface MetricsOptions {
   /** Whether labels show whole keys, which may be secrets. @default false */
   readonly hasWholeKeys?: boolean;
-  /** The reader's permissions. Keys outside its prefixes are left out. */
+  /** The reader's permissions. A key that it may not read has the label `*`. */
   readonly grants?: Grants | undefined;
 }
 

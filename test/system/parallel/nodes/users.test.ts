@@ -588,36 +588,86 @@ describe("A users file that changes", () => {
   });
 });
 
-test("SLOWLOG GET, /metrics and the dashboard show a user only the keys that it is granted", async () => {
-  writeUsers([...USERS, { name: "auditor", classes: ["read", "admin"], prefixes: ["a:"] }]);
-  const auditor = await vi.waitFor(() => redisAs("auditor"), { timeout: TIMEOUT_MS, interval: 2_000 });
-  const [app, operator] = [await redisAs("app"), await redisAs("admin-a")];
-  await operator.ask("config set slowlog-log-slower-than 0");
+describe("A key's name", () => {
+  const AUDITORS = [
+    { name: "auditor-a", classes: ["read", "admin"], prefixes: ["a:"] },
+    { name: "auditor-all", classes: ["read", "admin"], prefixes: [""] },
+  ] as const;
 
-  for (const line of [
-    "set a:1 visible",
-    "set b:1 hidden",
-    "mset a:1 1 b:1 hidden",
-    "publish b:1 hidden",
-    "eval return 1 a:1 hidden",
-  ])
-    await app.ask(line);
-  await app.ask(`exists ${"b:hidden ".repeat(2_000)}`);
+  beforeAll(async () => {
+    writeUsers([...USERS, ...AUDITORS]);
+    await vi.waitFor(() => redisAs("auditor-a"), { timeout: TIMEOUT_MS, interval: 2_000 });
+  });
 
-  const log = await auditor.ask("slowlog get -1");
-  expect(log).toContain("visible");
-  expect(log).not.toContain("hidden");
-  expect(await operator.ask("slowlog get -1")).toBe("*0\r\n");
-  for (const path of ["/metrics?keys=true", "/page/cluster"]) {
-    const pageOf = async (user: string): Promise<string> =>
-      (
-        await httpGet(new URL(nodes[1]!.url).host, path, {
-          user,
-          secret: secretOf(user),
-          timeoutMs: TIMEOUT_MS,
-        })
-      ).body;
-    expect(await pageOf("admin-all")).toContain("b:hidden");
-    expect(await pageOf("admin-a")).not.toContain("b:hidden");
-  }
+  test("is in SLOWLOG GET only for users who may read the key", async () => {
+    const [app, auditor, operator] = [
+      await redisAs("app"),
+      await redisAs("auditor-a"),
+      await redisAs("admin-all"),
+    ];
+    await operator.ask("config set slowlog-log-slower-than 0");
+
+    for (const line of [
+      "set a:1 visible",
+      "set b:1 hidden",
+      "mset a:1 1 b:1 hidden",
+      "publish b:1 hidden",
+      "eval return 1 a:1 hidden",
+    ])
+      await app.ask(line);
+
+    const log = await auditor.ask("slowlog get -1");
+    expect(log).toContain("visible");
+    expect(log).not.toContain("hidden");
+    expect(await operator.ask("slowlog get -1")).toBe("*0\r\n");
+  });
+
+  test("is in PUBSUB's answers only for users who may read the key or channel", async () => {
+    const listener = await redisAs("app");
+    const [auditor, operator] = [await redisAs("auditor-a"), await redisAs("admin-all")];
+    for (const channel of ["a:news", "b:hidden", "__keyspace@0__:a:key", "__keyspace@0__:b:hidden"])
+      await listener.ask(`subscribe ${channel}`);
+    for (const channel of ["a:shard", "b:hidden"]) await listener.ask(`ssubscribe ${channel}`);
+
+    expect(await auditor.ask("pubsub channels")).toMatch(/^\*2\r\n.*a:news.*a:key/s);
+    expect(await auditor.ask("pubsub shardchannels")).toMatch(/^\*1\r\n.*a:shard/s);
+    expect(await auditor.ask("pubsub numsub a:news")).toContain(":1");
+    for (const command of ["channels", "shardchannels"])
+      expect(await operator.ask(`pubsub ${command}`)).toBe("*0\r\n");
+    for (const command of ["numsub", "shardnumsub"])
+      expect(await auditor.ask(`pubsub ${command} a:news b:hidden`)).toMatch(/^-NOPERM/);
+  });
+
+  test.each(["/metrics", "/metrics?keys=true", "/status", "/page/cluster"])(
+    "is on %s only for users who may read the key, in whichever database",
+    async (path) => {
+      const app = await redisAs("app");
+      await app.ask("select 3");
+      const member = "x".repeat(200_000);
+      const pageOf = async (user: string): Promise<string> => {
+        const login = { user, secret: secretOf(user), timeoutMs: TIMEOUT_MS };
+        return (await httpGet(new URL(nodes[1]!.url).host, path, login)).body;
+      };
+      const [a, b] = [/(db 3\) |db:03:)a:/, /(db 3\) |db:03:)b:/];
+
+      const pages = await vi.waitFor(
+        async () => {
+          for (const key of ["a:large", "b:large"]) {
+            await app.ask(`del ${key}`);
+            app.write(`*3\r\n$4\r\nsadd\r\n$7\r\n${key}\r\n$${member.length}\r\n${member}\r\n`);
+            await app.reply();
+            await app.ask(`exists ${`${key} `.repeat(500)}`);
+          }
+          const [limited, none] = [await pageOf("auditor-a"), await pageOf("admin-all")];
+          expect(await pageOf("auditor-all")).toMatch(b);
+          expect(limited).toMatch(a);
+          return { limited, none };
+        },
+        { timeout: TIMEOUT_MS, interval: 500 },
+      );
+
+      expect(pages.limited).not.toMatch(b);
+      expect(pages.none).not.toMatch(/db 3|db:03|:large/);
+    },
+  );
 });

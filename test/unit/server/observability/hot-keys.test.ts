@@ -55,6 +55,13 @@ describe("HotKeys", () => {
     expect(samplesOf(keys)).toEqual(['{key="sess:*"} 0.5', '{key="page:*"} 0.25']);
   });
 
+  test.each([false, true])("write labels unreadable keys with * when hasWholeKeys is %s", (hasWholeKeys) => {
+    const keys = keysAfter({ "sess:first": 256, "sess:second": 512, "page:/": 256 });
+    const grants = { classes: ["admin"], prefixes: [""] } as const;
+
+    expect(samplesOf(keys, { hasWholeKeys, grants })).toEqual(['{key="*"} 0.5']);
+  });
+
   test("write omits keys that were sampled only a few times", () => {
     const keys = keysAfter(Object.fromEntries(Array.from({ length: 10 }, (_, n) => [`k:${n}`, 7])));
 

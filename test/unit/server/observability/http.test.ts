@@ -16,9 +16,9 @@ import { Secret } from "../../../../src/server/security/secret.ts";
 import { hasProgram, run } from "../../../support/programs.ts";
 
 const PAGES: HttpPages = {
-  health: () => ({ isGood: true, line: "ok" }),
-  ready: () => ({ isGood: false, line: "not ready: starting" }),
-  safe: async () => ({ isGood: true, line: "SAFE" }),
+  health: () => ({ isGood: true, verdict: "ok" }),
+  ready: () => ({ isGood: false, verdict: "not ready", line: "not ready: starting" }),
+  safe: async () => ({ isGood: true, verdict: "SAFE" }),
   status: () => ({ id: "n1" }),
   metrics: () => "ringhold_ready 0\n",
 };
@@ -141,6 +141,17 @@ describe("servePages", () => {
 
     expect(await ask(port, "/healthz", { method: "HEAD" })).toMatchObject({ status: 200, body: "" });
     expect(await ask(port, "/status", { method: "POST" })).toMatchObject({ status: 405 });
+  });
+
+  test("gives the reason of a probe only to a caller who may read the status", async () => {
+    const [secured, open] = [await listen({ secret: SECRET }), await listen()];
+    const bodyOf = async (port: number, headers = {}) => (await ask(port, "/readyz", { headers })).body;
+    const authorization = `Bearer ${Buffer.from(SECRET).toString("latin1")}`;
+
+    expect(await bodyOf(secured, { authorization })).toBe("not ready: starting\n");
+    expect(await bodyOf(secured)).toBe("not ready\n");
+    expect(await bodyOf(secured, { authorization: "Bearer wrong" })).toBe("not ready\n");
+    expect(await bodyOf(open, { host: "rebound.example.com" })).toBe("not ready\n");
   });
 
   test("requires the secret on every path except the three health probes", async () => {
@@ -273,7 +284,7 @@ describe("servePages", () => {
     let made = 0;
     const safe = async () => {
       made++;
-      return { isGood: true, line: "SAFE" };
+      return { isGood: true, verdict: "SAFE" };
     };
     const port = await listen({ secret: SECRET, pages: { safe } });
 
