@@ -1,22 +1,17 @@
-// Implements `take`, and `set` with `keepTtl`, on top of compare-and-set. The protocol has no request for
-// either, so the client reads the entry, replaces exactly that version, and retries on a conflict. This works
-// with nodes of every release and costs an extra read.
+// Implements `take`, and `set` with `keepTtl`, outside a list of calls. The protocol has no single request
+// for either, so the client reads the entry, replaces exactly that version, and retries on a conflict.
 
 import type { GetReply } from "../../core/messages/replies.ts";
-import { type Change, DELETE_IF_ABSENT, deleteOf, type ReadMode } from "../../core/messages/values.ts";
 import {
-  type Attributes,
-  attributesOf,
-  isSameAttributes,
-  NO_ATTRIBUTES,
-  tagsBeyond,
-  withAttributes,
-} from "../../core/shared/entry-attributes.ts";
-import { bareValue, freshUntil } from "../../core/shared/entry-metadata.ts";
+  type Change,
+  DELETE_IF_ABSENT,
+  deleteOf,
+  type Keeping,
+  type ReadMode,
+} from "../../core/messages/values.ts";
+import { keptAttributes, putKeepingTtl } from "../../core/shared/keep-ttl.ts";
 import { sleep } from "../../io/time/real-timers.ts";
 import { nothingWritten } from "../driver/call-errors.ts";
-import type { KeepPlan } from "../driver/client-settings.ts";
-import type { KeepOptions } from "./arguments.ts";
 import { checkTagCount } from "./keep-options.ts";
 
 /** How many compare-and-set attempts are made without a pause. Later attempts back off. */
@@ -36,9 +31,7 @@ export interface ReadThenWritePorts {
 /** A `set` with `keepTtl`. */
 export interface KeepingSet {
   readonly change: Set;
-  /** The call's own options, and the same with the defaults of its view. */
-  readonly given: KeepOptions;
-  readonly keep: KeepPlan;
+  readonly keeping: Keeping;
 }
 
 /**
@@ -80,26 +73,8 @@ async function pauseAfter(round: number): Promise<void> {
   if (round >= ROUNDS_WITHOUT_BACKOFF) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** round));
 }
 
-/** Builds a compare-and-set that replaces the entry that was read, and keeps its expiry. */
-function over(held: GetReply, set: KeepingSet): Put {
-  const { value, format } = bareValue(set.change);
-  const expiresAt = freshUntil(held);
-  const put: Put = { type: "put", value, format, expiresAt, condition: "version", ifVersion: held.version };
-  const before = attributesOf(held) ?? NO_ATTRIBUTES;
-  const after = changedAttributes(before, set);
-  return isSameAttributes(before, after) ? put : withAttributes(put, after);
-}
-
-/** The call's own options replace an attribute. Defaults only add to what the entry has. */
-function changedAttributes(held: Attributes, { change, given, keep }: KeepingSet): Attributes {
-  const own = attributesOf(change) ?? NO_ATTRIBUTES;
-  const kept = given.tags !== undefined ? [] : tagsBeyond(held, own);
-  const tags = [...own.tags, ...kept];
-  checkTagCount(tags);
-  return {
-    staleMs: given.staleFor === undefined ? held.staleMs || keep.staleMs : keep.staleMs,
-    tags,
-    isPinned: given.pinned ?? (held.isPinned || keep.isPinned),
-    isEvictedLast: given.evictLast ?? (held.isEvictedLast || keep.isEvictedLast === true),
-  };
+function over(held: GetReply, { change, keeping }: KeepingSet): Put {
+  const attributes = keptAttributes(held, change, keeping);
+  checkTagCount(attributes.tags);
+  return putKeepingTtl(held, change, attributes);
 }

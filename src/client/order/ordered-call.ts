@@ -25,7 +25,7 @@ type OnResult = (call: OrderedCall, result: CallResult, address: string | undefi
 
 /**
  * A call is `waiting` for its turn, `checking` its entry against earlier removals, `sent` by itself, or
- * `combined` with others in one write. A removal is `failing` for a moment before it reports its error.
+ * `combined` with others in one list. A removal is `failing` for a moment before it reports its error.
  */
 export type Phase = "waiting" | "checking" | "sent" | "combined" | "failing";
 
@@ -44,7 +44,7 @@ export class OrderedCall implements Waiter {
   mayBeOvertaken = false;
   /** When a removal got its turn. It is to remove what was stored until then. */
   turnMs: number | undefined;
-  /** Whether a combined write has failed for a reason that may not be this call's. */
+  /** Whether its list has failed for a reason that may not be this call's. */
   mustRunAlone = false;
   /** Whether its entry has been cleared of what a failed removal left. */
   isRepaired = false;

@@ -4,7 +4,7 @@
 //      |  ^--------|        and wait for the invalidation or delete the entry if one of them concerns it
 //      |           v
 //      |-------> sent       by itself, as a request or a task
-//      \-------> combined   in one write with the calls before it (`combined-write.ts`)
+//      \-------> combined   in one list with the calls before it (`call-group.ts`)
 //
 // Invariants:
 // 1. A call keeps its ticket for as long as a request for it is in flight, even if it is an aborted write.
@@ -79,7 +79,7 @@ export class OrderedCalls {
   /**
    * Makes a call, with one request or by `task`. Rejects with its error, or with the signal's reason.
    *
-   * @param task Does not run if a combined write answers the call. Its limits lack the signal, which must
+   * @param task Does not run if the call is sent in a list. Its limits lack the signal, which must
    * not cancel a write.
    */
   call(step: Step, limits: OrderLimits, task?: Task): Promise<CallReply> {
@@ -187,7 +187,7 @@ export class OrderedCalls {
     // The client's core times the other calls, which have a request in flight.
     if (call.isSettled) return;
     call.hasWaited ||= call.phase === "waiting";
-    // Invariant 3: a delete fails with its combined write, which ends by its deadline.
+    // Invariant 3: a delete fails with its list, which ends by its deadline.
     if (call.phase === "combined" && isRemoval(call.step)) this.#waiting.delete(call);
     else if (call.phase === "waiting" || call.phase === "combined") this.#waiting.add(call);
   }
@@ -298,15 +298,18 @@ export class OrderedCalls {
     }
     const results = await run().catch(async (error: CacheError) => {
       // A refusal may concern only one call, and a failure of the cluster concerns all.
-      if (!isTransient(error) && error.applied === "no") return [];
+      if (!isTransient(error) && error.applied === "no") {
+        for (const call of calls) call.mustRunAlone = true;
+        return [];
+      }
       const pauseMs = Math.max(...calls.map((call) => this.#pauseMsOf(call, error)));
       if (pauseMs > 0) await sleep(pauseMs);
       return calls.map(({ isWrite }) => (isWrite ? error : withApplied(error, undefined)));
     });
     const first = calls[0]!; // a group has a write
+    first.mustRunAlone = true;
     for (const [index, call] of calls.entries()) {
       call.phase = "waiting";
-      call.mustRunAlone = results.length === 0;
       if (call !== first && (index < results.length || call.isSettled)) this.#order.leave(call.ticket);
       else if (index >= results.length && isRemoval(call.step)) this.#wait(call);
     }

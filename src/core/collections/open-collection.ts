@@ -4,6 +4,7 @@ import { VALUE_FORMAT } from "../messages/values.ts";
 import { withMetadataOf } from "../shared/entry-metadata.ts";
 import type { Collection } from "./collection.ts";
 import { headerBytes, viewOf, withHeader } from "./collection-format.ts";
+import { packSelected, parseSelection } from "./selection.ts";
 
 export interface OpenCollection {
   /** A value that stands for the collection, such as its outline. It begins with the entry metadata. */
@@ -27,8 +28,17 @@ export function outlineOf(open: OpenCollection): Uint8Array {
   return behindMetadata(open, withHeader(new Uint8Array(headerBytes(header.layout)), header));
 }
 
+/** The selected part of the collection, behind its entry metadata. */
+export function selectedOf(open: OpenCollection, select: Uint8Array): Uint8Array {
+  const parsed = parseSelection(open.collection.kind, select);
+  // The outline is enough to tell a reader that it has asked for the wrong kind.
+  return parsed === undefined
+    ? outlineOf(open)
+    : behindMetadata(open, packSelected(open.collection, ...parsed));
+}
+
 /** Puts the collection's entry metadata, if it has any, before `value`. */
-export function behindMetadata({ placeholder }: OpenCollection, value: Uint8Array): Uint8Array {
+function behindMetadata({ placeholder }: OpenCollection, value: Uint8Array): Uint8Array {
   const format = VALUE_FORMAT.msgpack;
   return withMetadataOf({ format, value: placeholder }, { format, value }).value;
 }

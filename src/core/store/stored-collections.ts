@@ -11,13 +11,8 @@ import { assert } from "../../base/assert.ts";
 import { Collection } from "../collections/collection.ts";
 import { compareBytes, headerBytes, headerOf, NO_PAYLOAD } from "../collections/collection-format.ts";
 import { applyPatch } from "../collections/collection-patch.ts";
-import {
-  behindMetadata,
-  type OpenCollection,
-  outlineOf,
-  wholeValueOf,
-} from "../collections/open-collection.ts";
-import { packSelected, parseSelection, WHOLE_BYTES_MAX, WHOLE_IF_SMALL } from "../collections/selection.ts";
+import { type OpenCollection, outlineOf, selectedOf, wholeValueOf } from "../collections/open-collection.ts";
+import { WHOLE_BYTES_MAX, WHOLE_IF_SMALL } from "../collections/selection.ts";
 import type { Entry } from "../messages/values.ts";
 import { bareValue, hasLongHeader, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { type EntryVersion, isPrepared, isSameVersion } from "./entry.ts";
@@ -257,14 +252,6 @@ export class StoredCollections {
 
 function selectsOutline(select: Uint8Array | undefined, size: number): boolean {
   return select?.length === 0 || (select?.length === WHOLE_IF_SMALL.length && size > WHOLE_BYTES_MAX);
-}
-
-function selectedOf(open: OpenCollection, select: Uint8Array): Uint8Array {
-  const parsed = parseSelection(open.collection.kind, select);
-  // The outline is enough to tell a reader that it has asked for the wrong kind.
-  return parsed === undefined
-    ? outlineOf(open)
-    : behindMetadata(open, packSelected(open.collection, ...parsed));
 }
 
 /** Calls `read` on the collection as the patch would leave it; `undefined` if the patch is invalid. */

@@ -1,6 +1,12 @@
 // What the client's ordering needs to know of a call, and which access to its keys follows from that.
 
-import { type Change, type Content, VALUE_FORMAT, type WriteMode } from "../../../core/messages/values.ts";
+import {
+  type Change,
+  type Content,
+  type ListedCall,
+  VALUE_FORMAT,
+  type WriteMode,
+} from "../../../core/messages/values.ts";
 import { needsCurrent } from "../../../core/replica/compute-write-effect.ts";
 import { hasMetadata, isFromLoader, tagHashesOf } from "../../../core/shared/entry-metadata.ts";
 import type { CallRequest, GetOptions } from "../contract/state-machine-types.ts";
@@ -15,7 +21,10 @@ export interface GetStep {
   readonly select?: Uint8Array | undefined;
 }
 
-export type WriteStep = Extract<CallRequest, { kind: "write" }>;
+export type WriteStep = Extract<CallRequest, { kind: "write" }> & {
+  /** What stands for a call with a task in a list; without it, such a call runs by itself. */
+  readonly listed?: ListedCall;
+};
 
 export type Step =
   | GetStep

@@ -2,6 +2,7 @@
 
 import { isWithin } from "../../../base/keys/nested-names.ts";
 import { isReservedKey } from "../../../base/keys/redis-key-encoding.ts";
+import { DELETE } from "../../../core/messages/values.ts";
 import { checkMany, listablePrefixes } from "../../calls/acl-checks.ts";
 import {
   type CallOptions,
@@ -24,7 +25,6 @@ import { invalidate } from "../../calls/invalidate.ts";
 import { resolveKeep } from "../../calls/keep-options.ts";
 import type { SingleReads } from "../../calls/single-reads.ts";
 import type { SingleWrites } from "../../calls/single-writes.ts";
-import { DELETE } from "../../core/order/value-draft.ts";
 import type { ClientDriver } from "../../driver/client-driver.ts";
 import { decodedValue } from "../../driver/waiters.ts";
 import { DONE } from "../../order/ordered-call.ts";
