@@ -3,10 +3,10 @@
 
 import { CacheError, invalidOption } from "../base/errors.ts";
 import { isRecord } from "../base/is-record.ts";
+import { NODE_OPTIONS, optionsWhere, variableOf } from "../base/node-option-table.ts";
 import { parseDurationSetting } from "../base/text/units.ts";
 import type { CacheOptions } from "../client/calls/options.ts";
 import type { TlsOptions } from "../io/links/link.ts";
-import { NODE_OPTIONS } from "../server/option-names.ts";
 import type { NodeOptions } from "../server/options.ts";
 import { NO_SECRET, readTextFile, secretLines, secretsInVariable } from "../server/security/secret.ts";
 
@@ -23,20 +23,11 @@ const COMMON: Record<keyof CacheOptions & keyof NodeOptions, 0> = {
   zone: 0,
 };
 
-/** Node options that an environment variable can set as text: `logLevel` is RINGHOLD_LOG_LEVEL. */
-const TEXT_OPTIONS = [
-  ...(["name", "listen", "advertise", "zone", "redis", "data", "usersFile"] as const),
-  ...(["write", "read", "recover", "eviction", "logLevel"] as const),
-] satisfies (keyof NodeOptions)[];
-/** Node options that an environment variable can set; a value of only digits is parsed as a number. */
-const NUMBER_OPTIONS = ["weight", "replicas", "memory", "valueBytesMax"] satisfies (keyof NodeOptions)[];
-/** Node options that an environment variable can set as a duration. */
-const DURATION_OPTIONS = [
-  "deadGrace",
-  "snapshotEvery",
-  "stopTimeout",
-  "probation",
-] satisfies (keyof NodeOptions)[];
+/** The node options that an environment variable can set. */
+const VARIABLE_OPTIONS = optionsWhere(({ value }) => value).filter((name) => !isReserved(name));
+/** Those for which a value of only digits is a number. */
+const NUMBER_OPTIONS = optionsWhere(({ value = "" }) => ["number", "count", "size"].includes(value));
+const DURATION_OPTIONS = optionsWhere(({ value }) => value === "duration");
 
 /** Options of `createCache`: those of `connect`, and those of a node that it may start. */
 export interface CreateCacheOptions extends CacheOptions {
@@ -122,7 +113,7 @@ const BOTH_SET =
 function checkNotForNode(given: CacheOptions): void {
   const name = Object.keys(NODE_OPTIONS).find((each) => each in given && !(each in COMMON));
   if (name === undefined) return;
-  const advice = RESERVED.some((each) => each === name)
+  const advice = isReserved(name)
     ? INSTEAD
     : `did you mean node.${name}, as in createCache({ node: { ${name} } })?`;
   throw conflict(name, `Unknown option ${name}: ${advice}`);
@@ -132,7 +123,7 @@ function checkNotForNode(given: CacheOptions): void {
 export function unitRemarks(settings: Settings, environment: NodeJS.ProcessEnv): string[] {
   if (settings.kind === "remote") return [];
   return DURATION_OPTIONS.flatMap((option) => {
-    const name = `RINGHOLD_${variableName(option)}`;
+    const name = `RINGHOLD_${variableOf(option)}`;
     const { ms, remark } = parseDurationSetting(environment[name] ?? "");
     return remark !== undefined && settings.node[option] === ms ? [`${name}: ${remark}`] : [];
   });
@@ -146,18 +137,18 @@ export function isSwitchedOn(name: string, environment: NodeJS.ProcessEnv): bool
   throw invalidOption(name, "1 or 0", text);
 }
 
-function variableName(option: string): string {
-  return option.replaceAll(/[A-Z]/g, "_$&").toUpperCase();
+function isReserved(name: string): boolean {
+  return RESERVED.some((each) => each === name);
 }
 
 function nodeVariables(variable: Variables, given: NodeOptions): NodeOptions {
-  const read = (option: string) => variable(variableName(option));
+  const read = (option: string) => variable(variableOf(option));
   const duration = (text: string | undefined) => parseDurationSetting(text ?? "").ms ?? text;
   const numeric = (text: string | undefined) =>
     text !== undefined && /^\d+$/.test(text.trim()) ? Number(text) : text;
   const files = { certFile: variable("TLS_CERT"), keyFile: variable("TLS_KEY"), caFile: variable("TLS_CA") };
   return defined({
-    ...Object.fromEntries(TEXT_OPTIONS.map((option) => [option, read(option)])),
+    ...Object.fromEntries(VARIABLE_OPTIONS.map((option) => [option, read(option)])),
     ...Object.fromEntries(NUMBER_OPTIONS.map((option) => [option, numeric(read(option))])),
     ...Object.fromEntries(DURATION_OPTIONS.map((option) => [option, duration(read(option))])),
     ...(given.logger !== undefined && { logLevel: undefined }),

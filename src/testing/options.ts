@@ -2,15 +2,13 @@
 
 import { CacheError, invalidOption } from "../base/errors.ts";
 import { isRecord } from "../base/is-record.ts";
+import { argumentsOf, optionsWhere } from "../base/node-option-table.ts";
 import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
 
 export const NODES_MAX = 64;
 
 /** The node options that have a flag of the same name, and may have one value on all nodes. */
-const FLAG_OPTIONS = [
-  ...(["memory", "replicas", "write", "read", "eviction", "valueBytesMax", "cluster"] as const),
-  ...(["deadGrace", "stopTimeout", "recover", "probation", "snapshotEvery", "logLevel"] as const),
-] satisfies (keyof TestNodeOptions)[];
+const FLAG_OPTIONS = [...optionsWhere(({ isShared, value }) => isShared && value), "cluster"];
 
 /** The node options that are flags without a value, and need a Redis port. */
 const REDIS_OPTIONS = ["redisUnordered", "redisRedirects"] as const;
@@ -83,15 +81,8 @@ export function resolveClusterPlan(options: TestClusterOptions): ClusterPlan {
   const switches = REDIS_OPTIONS.filter((name) => resolved[name]);
   if (switches.length > 0 && !redis)
     throw invalidOption("redis", `true when node.${switches[0]} is set`, redis);
-  const nodeArguments = [
-    ...FLAG_OPTIONS.flatMap((name) => (node[name] === undefined ? [] : [flagOf(name), `${node[name]}`])),
-    ...switches.map(flagOf),
-  ];
+  const nodeArguments = argumentsOf(node, [...FLAG_OPTIONS, ...switches]);
   return { nodes, zones, hasRelays: relays, hasRedis: redis, nodeArguments, dataDirectory: node.data };
-}
-
-function flagOf(option: string): string {
-  return `--${option.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`;
 }
 
 function checkNames(group: string, given: object, known: readonly string[]): void {

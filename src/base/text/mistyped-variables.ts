@@ -1,15 +1,16 @@
 // Finds environment variables that are near misses of Ringhold's. They would be ignored without a word.
 
+import { optionsWhere, variableOf } from "../node-option-table.ts";
 import { nearestName } from "./did-you-mean.ts";
 
 const PREFIX = "RINGHOLD";
 
 /** Every variable that `createCache` or a command reads or sets, without the prefix. A node's come first. */
 export const VARIABLES: readonly string[] = `
-  URL JOIN CLUSTER SECRET SECRET_FILE USER USERS_FILE TLS_CA TLS_CERT TLS_KEY IN_PROCESS LOCAL ADVERTISE
-  BOOTSTRAP CORES DATA DEAD_GRACE EVICTION LEAVE_ON_STOP LISTEN LOG_LEVEL MEMORY NAME PROBATION READ RECOVER
-  REDIS REDIS_CLUSTER REDIS_REDIRECTS REDIS_UNORDERED
-  REPLICAS SNAPSHOT_EVERY STOP_TIMEOUT VALUE_BYTES_MAX WEIGHT WRITE ZONE
+  URL ${optionsWhere(({ help }) => help)
+    .map(variableOf)
+    .join(" ")}
+  SECRET USER TLS_CA TLS_CERT TLS_KEY IN_PROCESS LOCAL CORES
   ALLOW AS BY CHECK DETACH DRY_RUN FOLLOW FOR IF_ABSENT IF_PRESENT IF_VERSION JSON KEY KEYS KILL_AFTER LEASE
   LIMIT LOCK_TOKEN MEASURE NODES PINNED PORT PREFIX PRINT READS REDIS_PORT RUNNING SIMULATE SKIP STATE SURVIVE
   TIMEOUT TIME_ZONE TTL TTL_UNIT VALUE WAIT WATCH WRITES YES`

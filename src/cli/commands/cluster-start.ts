@@ -4,17 +4,13 @@
 
 import { Command } from "commander";
 import { DEFAULT_PORT, PORT_MAX } from "../../base/connection/address.ts";
+import { argumentsOf } from "../../base/node-option-table.ts";
 import { countOf } from "../../base/text/text-table.ts";
 import { monotonicMs } from "../../io/time/clock.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY, stateFlag } from "../../local/state-directory.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
-import {
-  checkNodeFlags,
-  type SharedNodeFlags,
-  sharedNodeArguments,
-  withSharedNodeFlags,
-} from "../node-options.ts";
+import { checkNodeFlags, type NodeFlags, nodeFlag, SHARED_OPTIONS } from "../node-options.ts";
 import { integer, option, withOptions } from "../options.ts";
 import { type ClusterView, collectLocalView, processesOf } from "../output/fetch-cluster-status.ts";
 import { widthOf } from "../output/fit-width.ts";
@@ -24,23 +20,16 @@ import { commandName, paintFor, printJson, printLine, printMessage } from "../ou
 import { untilInterrupted } from "../process/signals.ts";
 import { givenV8Flags } from "../process/v8-flags.ts";
 
-interface StartOptions extends SharedNodeFlags {
+interface StartOptions extends NodeFlags {
   readonly nodes: number;
   readonly port: number;
   readonly redisPort?: number;
-  readonly redisCluster?: boolean;
-  readonly redisRedirects?: boolean;
-  readonly redisUnordered?: boolean;
   readonly state: string;
   readonly detach?: boolean;
-  readonly cluster?: string;
-  readonly secretFile?: string;
-  readonly data?: string;
-  readonly json?: boolean;
 }
 
 export function clusterStartCommand(): Command {
-  const command = withOptions(new Command("start").description("start a local cluster"), [
+  return withOptions(new Command("start").description("start a local cluster"), [
     option("--nodes <count>", "how many nodes, 1 to 64", { parse: integer(1, 64), fallback: 5 }),
     option("--port <port>", "first of the nodes' consecutive ports; 0 picks any free ports", {
       parse: integer(0, PORT_MAX),
@@ -51,21 +40,14 @@ export function clusterStartCommand(): Command {
       "accept Redis clients on consecutive ports, starting at this one; 0 picks any free ports",
       { parse: integer(0, PORT_MAX) },
     ),
-    option("--redis-cluster", "present the nodes to Redis clients as a Redis Cluster"),
-    option("--redis-redirects", "like --redis-cluster, and answer MOVED so that clients follow the ring"),
-    option(
-      "--redis-unordered",
-      "run a Redis connection's commands on different keys concurrently, in any order",
-    ),
     option("--detach", "return when all nodes are ready, and leave them running"),
     option("--state <directory>", "directory for the cluster's state and logs", {
       fallback: STATE_DIRECTORY,
     }),
     option("--data <folder>", "folder for snapshots, one subfolder per node; the latest are loaded at start"),
-    option("--cluster <name>", "the cluster's name (default ringhold)"),
-    option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"),
-  ]);
-  return withSharedNodeFlags(command).addOption(option("--json", "print JSON")).action(start);
+    ...(["cluster", "secretFile", ...SHARED_OPTIONS] as const).map(nodeFlag),
+    option("--json", "print JSON"),
+  ]).action(start);
 }
 
 async function start(options: StartOptions): Promise<void> {
@@ -80,12 +62,7 @@ async function start(options: StartOptions): Promise<void> {
       nodes: options.nodes,
       basePort: options.port,
       redisBasePort: options.redisPort,
-      nodeArguments: [
-        ...sharedNodeArguments(options),
-        ...(options.redisCluster ? ["--redis-cluster"] : []),
-        ...(options.redisRedirects ? ["--redis-redirects"] : []),
-        ...(options.redisUnordered ? ["--redis-unordered"] : []),
-      ],
+      nodeArguments: argumentsOf(options, SHARED_OPTIONS),
       v8Flags: givenV8Flags(process),
       clusterName: options.cluster,
       secretFile: options.secretFile,

@@ -2,11 +2,7 @@
 
 import { Command } from "commander";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import {
-  type SharedNodeFlags,
-  sharedNodeArguments,
-  withSharedNodeFlags,
-} from "../../../src/cli/node-options.ts";
+import { type NodeFlags, nodeArguments, nodeFlag, SHARED_OPTIONS } from "../../../src/cli/node-options.ts";
 import {
   address,
   addressList,
@@ -18,6 +14,7 @@ import {
   option,
   serverAddress,
   size,
+  withOptions,
 } from "../../../src/cli/options.ts";
 
 afterEach(() => {
@@ -83,7 +80,7 @@ describe("parsers", () => {
   });
 });
 
-describe("sharedNodeArguments", () => {
+describe("nodeArguments", () => {
   test("gives flags that parse to the same values again", () => {
     const args = [
       "--memory",
@@ -97,9 +94,10 @@ describe("sharedNodeArguments", () => {
       "--log-level",
       "warn",
     ];
-    const flags = parse(withSharedNodeFlags(new Command()), ...args) as unknown as SharedNodeFlags;
+    const command = () => withOptions(new Command(), SHARED_OPTIONS.map(nodeFlag));
+    const flags = parse(command(), ...args) as unknown as NodeFlags;
 
-    expect(parse(withSharedNodeFlags(new Command()), ...sharedNodeArguments(flags))).toEqual(flags);
+    expect(parse(command(), ...nodeArguments(flags))).toEqual(flags);
   });
 });
 
