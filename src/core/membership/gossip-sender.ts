@@ -1,5 +1,8 @@
 // Dissemination: updates piggybacked on every message (SWIM), gossip rounds in between, urgent updates sent
 // to all peers at once, and full syncs of the whole table.
+//
+// A ring change travels whole. A part of its records would make the receiver adopt a ring that no other
+// member has. So a message with one of them has all, until the receiver reports a settled ring again.
 
 import type { Prng } from "../../base/hashing/prng.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -40,6 +43,9 @@ export class GossipSender {
   readonly #broadcasts = new BroadcastQueue();
   #isAnnounced: boolean;
   #gossipAtMs: number;
+  /** The members that the latest ring change has moved, and each member's `settledRingId` at that time. */
+  #moved: ReadonlySet<MemberId> = new Set();
+  #settledBefore: ReadonlyMap<MemberId, string> = new Map();
 
   constructor(
     parts: { readonly table: MemberTable; readonly options: MembershipOptions; readonly prng: Prng },
@@ -65,8 +71,26 @@ export class GossipSender {
     this.tellAll([{ record: this.#table.self, accuser: "" }], step);
   }
 
-  send(to: Correspondent, message: GossipMessage, step: Step): void {
+  /** Notes the members whose place in the ring has just changed. */
+  ringChanged(moved: readonly Member[]): void {
+    this.#moved = new Set(moved.map(({ record }) => record.id));
+    const records = [...this.#table.all()].map(({ record }) => record);
+    this.#settledBefore = new Map(records.map(({ id, settledRingId }) => [id, settledRingId]));
+  }
+
+  send(to: Correspondent, given: GossipMessage, step: Step): void {
+    const message =
+      "updates" in given ? { ...given, updates: this.#withChange(given.updates, to.id) } : given;
     step.out.push({ kind: "send", to: to.id, address: to.address, path: "gossip", message });
+  }
+
+  #withChange(updates: readonly Update[], to: MemberId): readonly Update[] {
+    if (!updates.some(({ record }) => this.#moved.has(record.id))) return updates;
+    if (this.#settledBefore.get(to) !== this.#table.get(to)?.record.settledRingId) return updates;
+    const told = new Set(updates.map(({ record }) => record.id));
+    if (!this.#isAnnounced) told.add(this.#table.self.id);
+    const others = [...this.#moved].flatMap((id) => (told.has(id) ? [] : (this.#table.get(id) ?? [])));
+    return [...updates, ...others.map(updateOf)];
   }
 
   /** Sends a message to the address in the member's record. Ignores unknown members. */

@@ -13,8 +13,6 @@
 // 4. A restarted node learns whether it was in the ring before it announces itself, and then returns as
 //    `warming` (in the ring, copying its slots). As `joining` it would briefly lose its slots. It keeps its
 //    old zone and weight; different ones given at startup become a request (`wanted`).
-// 5. A node that a ring change moves announces the whole change. Its own record alone could overtake the
-//    commit, and the receiver would adopt a ring that no other member has.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
@@ -128,15 +126,17 @@ export class GossipUpdateHandler {
     if (!sync.wantsReply) this.#correct(sender, records, step);
   }
 
-  /** Merges the records of one message. Its ring change, if it moves this node, is passed on whole. */
+  /** Merges the records of one message. If they move this node, it announces that once all are merged. */
   #learnAll(received: readonly ReceivedRecord[], step: Step): void {
     const { table, messenger } = this.#parts;
     const moved = new Set<Member>();
     this.#moved = moved;
     for (const each of received) this.#learn(each, step);
     this.#moved = undefined;
-    if (moved.size > 0 && moved.has(table.get(table.self.id)!))
-      messenger.tellAll([...moved].map(updateOf), step);
+    if (moved.size === 0) return;
+    messenger.ringChanged([...moved]);
+    const self = table.get(table.self.id)!;
+    if (moved.has(self)) messenger.tellAll([updateOf(self)], step);
   }
 
   /** Stores received tombstones of departed members, or merges them if the members are in the table. */

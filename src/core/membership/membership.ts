@@ -31,7 +31,6 @@ import {
   placed,
   type RingState,
   recordsOf,
-  type Update,
 } from "../messages/members.ts";
 import type { PlaceRequest } from "../messages/requests.ts";
 import type { Transit } from "../messages/transit.ts";
@@ -472,7 +471,7 @@ export class Membership {
    */
   commitRingChange(changes: readonly MemberChange[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
-    const updates: Update[] = [];
+    const moved: Member[] = [];
     const leavers: Member[] = [];
     for (const { id, ringState, place, transit } of changes) {
       const member = this.#table.get(id);
@@ -480,10 +479,11 @@ export class Membership {
       if (ringState === "evicted") out.push({ kind: "event", event: { type: "evicting", member: id } });
       const record = place === undefined ? member.record : placed(member.record, place, transit);
       this.#view.change({ ...record, ringState }, member.accuser, step, true);
-      updates.push(updateOf(member));
+      moved.push(member);
       if (ringState === "left" && id !== this.self.id) leavers.push(member);
     }
-    this.#messenger.tellAll(updates, step, leavers);
+    this.#messenger.ringChanged(moved);
+    this.#messenger.tellAll(moved.map(updateOf), step, leavers);
   }
 
   /** Evicts a member, bypassing the eviction rules. False for this node and unknown or departed members. */

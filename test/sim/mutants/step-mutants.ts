@@ -1,9 +1,11 @@
 // Mutants of the steps of a ring change. `controls.ts` lists them.
 
+import { GossipSender } from "../../../src/core/membership/gossip-sender.ts";
 import { isInTransit, recordsOf } from "../../../src/core/messages/members.ts";
 import { PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
 import type { Control } from "./controls.ts";
+import { changingMethods } from "./settings-mutants.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
 /** Takes every peer for a node of the previous release, and so plans no steps. */
@@ -56,6 +58,13 @@ export const STEP_MUTANTS: readonly Control[] = [
     name: "hasty-steps",
     title: "a step does not wait for the new replicas of the one before",
     overrides: { createNode: (...given) => new HastyArbiter(...given) },
+    scenario: "ring-steps",
+    catches: ["a quorum in sync"],
+  },
+  {
+    name: "partial-commits",
+    title: "a member's own record is gossiped without the ring change that has moved it",
+    overrides: changingMethods(GossipSender.prototype, { ringChanged: () => {} }),
     scenario: "ring-steps",
     catches: ["a quorum in sync"],
   },

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
-import type { MemberId } from "../../../../src/base/ids.ts";
+import type { MemberId, RingId } from "../../../../src/base/ids.ts";
 import type { NodeEvent } from "../../../../src/core/events.ts";
 import { Membership } from "../../../../src/core/membership/membership.ts";
 import type {
@@ -187,6 +187,21 @@ describe("Membership and its own record", () => {
 
     const updates = change.map(({ id, ringState }) => ({ record: { id, ringState } }));
     expect(sends(effects).filter(({ to }) => to === "c")).toMatchObject([{ message: { updates } }]);
+  });
+
+  test("Membership sends its later records with the whole ring change until the receiver has settled", () => {
+    const node = nodeWith("a", "b");
+    node.gossip("c", recordOf("c", { ringState: "joining" }));
+    node.gossip("a", recordOf("me", { weight: 2, placeSeq: 1 }), recordOf("c", { ringState: "warming" }));
+    node.gossip("a", recordOf("a", { ringSeq: 9, settledRingId: "00000000000000aa" as RingId }));
+
+    const effects = node.gossip("a", recordOf("me", { liveness: "suspect" }));
+
+    expect(messagesOf(effects, "gossip")).toMatchObject([
+      { to: "a", message: { updates: [{ record: { id: "me" } }] } },
+      { to: "b", message: { updates: [{ record: { id: "me" } }, { record: { id: "c" } }] } },
+      { to: "c", message: { updates: [{ record: { id: "me" } }, { record: { id: "c" } }] } },
+    ]);
   });
 
   test("Membership ignores an accusation that it has refuted already", () => {
