@@ -9,7 +9,7 @@ import { answerChallenge, CHALLENGE_HEADER } from "../io/security/http-proof.ts"
 import { clearTimeout, setTimeout } from "../io/time/real-timers.ts";
 
 export interface NodeHttpOptions {
-  /** Timeout for each of up to two requests, including the response body. @default 1000 */
+  /** Timeout for a login, and again for the response with its body. @default 1000 */
   readonly timeoutMs?: number;
   /** The cluster's or the user's secret, or several of which the node must know one. */
   readonly secret?: string | readonly string[] | undefined;
@@ -30,8 +30,9 @@ const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * Sends `GET path` to the node at `address` (`host:port`), and again with a proof if the node asks for one.
+ * With a secret and without TLS, the request takes a link instead, so that it is encrypted.
  *
- * @throws {Error} on timeout or connection error
+ * @throws {Error} on timeout or connection error, and if such a link is refused
  */
 export async function httpGet(
   address: string,
@@ -40,6 +41,12 @@ export async function httpGet(
 ): Promise<NodeAnswer> {
   const { user, tls, timeoutMs = 1000 } = options;
   const secrets = secretList(options.secret);
+  if (secrets.length > 0 && tls === undefined) {
+    // No failure may lead on to plain HTTP, because anyone on the network can cause one.
+    const { askPage } = await import("./admin-command.ts");
+    const page = await askPage(address, path, { ...options, timeoutMs });
+    if (page !== undefined) return { status: page.status, body: Buffer.from(page.body).toString("utf8") };
+  }
   const request = { address, path, tls, timeoutMs };
   const { challenge, ...answer } = await exchange(request);
   if (answer.status !== 401 || secrets[0] === undefined) return answer;

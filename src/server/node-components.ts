@@ -5,6 +5,7 @@ import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
+import { FOR_PAGE } from "../core/messages/capabilities.ts";
 import type { NodeCore } from "../core/node-core.ts";
 import { ReplySize } from "../core/read/reply-size.ts";
 import { usableCapacity } from "../core/ring/usable-capacity.ts";
@@ -26,6 +27,7 @@ import { ClientRouter } from "./links/client-router.ts";
 import type { ConnectionGate } from "./links/connection-limiter.ts";
 import { lookUp } from "./links/dns.ts";
 import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
+import { type AnswerPage, servePageLink } from "./links/page-link.ts";
 import { PeerLinks } from "./links/peer-links.ts";
 import { PeerRouter } from "./links/peer-router.ts";
 import { nodeStopping } from "./links/rejection-replies.ts";
@@ -71,6 +73,7 @@ export interface ShellListener {
   onChange(): void;
   onReleased(): void;
   onFatal(error: unknown): void;
+  readonly answerPage: AnswerPage;
 }
 
 /** Builds a node's components, and starts, drains and stops them in order. */
@@ -137,7 +140,7 @@ export class NodeComponents {
     this.#layout.noteMemory(options.name, options.memoryBytes);
     this.#dashboard = this.#newDashboard(() => store);
     const linkGeneration = (): number => this.#core.linkGeneration ?? generation;
-    this.#endpoint = this.#newEndpoint(setup, linkGeneration);
+    this.#endpoint = this.#newEndpoint(setup, linkGeneration, listener.answerPage);
     this.#denials = new Denials(logger, monotonicMs);
     this.#clients = this.#newClientLinks(setup);
     this.#peers = this.#newPeerLinks(setup, linkGeneration);
@@ -222,6 +225,7 @@ export class NodeComponents {
     const busyLoopDelayMs = this.#busyLoop?.delayMs;
     const loop = busyLoopDelayMs === undefined ? {} : { busyLoopDelayMs };
     const redisHoldUp = this.#redis?.holdUp;
+    const { plainPeers } = this.#endpoint;
     const status = {
       ...core,
       members,
@@ -232,6 +236,7 @@ export class NodeComponents {
       ...loop,
       ...balance,
       ...(redisHoldUp && { redisHoldUp }),
+      ...(plainPeers && { plainPeers }),
     };
     const secrets = this.#rotation.status(members);
     return secrets === undefined ? status : { ...status, secrets };
@@ -372,7 +377,7 @@ export class NodeComponents {
     });
   }
 
-  #newEndpoint(setup: ShellSetup, generation: () => number): LinkEndpoint {
+  #newEndpoint(setup: ShellSetup, generation: () => number, answerPage: AnswerPage): LinkEndpoint {
     const { options } = setup;
     return new LinkEndpoint(setup, {
       identity: {
@@ -391,7 +396,11 @@ export class NodeComponents {
       standing: () => this.#core.standing?.(readNow()),
       barrier: this.#barrier,
       turns: this.#turns,
-      accept: (link) => (link.path === "client" ? this.#clients.accept(link) : this.#peers.accept(link)),
+      accept: (link) => {
+        if (link.path !== "client") return this.#peers.accept(link);
+        const isForPage = link.remote.capabilities.includes(FOR_PAGE);
+        return isForPage ? servePageLink(link, answerPage) : this.#clients.accept(link);
+      },
       onRefused: (code) => this.#dashboard.own.say(...lineOfDropped(code)),
     });
   }

@@ -27,7 +27,7 @@ import { NodeComponents, type ShellSetup } from "./node-components.ts";
 import type { FinalState, NodeHosting } from "./node-hosting.ts";
 import { nameByAddress } from "./node-name.ts";
 import { adaptLogger } from "./observability/application-logger.ts";
-import { createHttpServer, type HttpPages, servePages } from "./observability/http.ts";
+import { answerPage, createHttpServer, type HttpPages, servePages } from "./observability/http.ts";
 import { createLogger, type NodeLogger } from "./observability/logger.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "./options.ts";
 import { warnIfMemoryLimitLow } from "./resources/entry-allocator.ts";
@@ -246,6 +246,7 @@ class NodeServer implements RunningServer {
       onChange: () => this.#onChange(),
       onReleased: () => this.#onReleased(),
       onFatal: (error) => this.#onBug(error),
+      answerPage: (target, access) => answerPage(this.#pages(), target, access),
     });
     servePages(http, this.#pages(), {
       isSecured: setup.credentials.isSecured,

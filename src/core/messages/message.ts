@@ -10,6 +10,8 @@ import type {
   Forget,
   ForgetSlots,
   MemoryInfo,
+  PageQuery,
+  PageReply,
   ReportMessage,
   SafetyQuery,
   SafetyReply,
@@ -47,4 +49,4 @@ export type PeerMessage =
   | Ping
   | Pong;
 
-export type Message = ClientRequest | ClientReply | PeerMessage | GossipMessage;
+export type Message = ClientRequest | ClientReply | PeerMessage | GossipMessage | PageQuery | PageReply;

@@ -1,5 +1,5 @@
 // Messages about the nodes themselves, not about cached data. The server layer handles those about secrets,
-// software versions and the dashboard. The core handles the /safez health check, shutdown and recovery.
+// software versions, the dashboard and pages. The core handles the /safez check, shutdown and recovery.
 
 import type { RingId, Slot } from "../../base/ids.ts";
 
@@ -38,6 +38,21 @@ export interface Report {
 }
 
 export type ReportMessage = AskReport | Report;
+
+/** A command's `GET` of one of the node's HTTP pages, sent over a link so that it is encrypted. */
+export interface PageQuery {
+  readonly kind: "pageQuery";
+  /** The URL's path and query. */
+  readonly target: string;
+}
+
+export interface PageReply {
+  readonly kind: "pageReply";
+  /** The HTTP status code. */
+  readonly status: number;
+  /** UTF-8 */
+  readonly body: Uint8Array;
+}
 
 /** Asks whether the receiver is in sync, for /safez (`lifecycle/safe-to-stop-check.ts`). */
 export interface SafetyQuery {

@@ -34,6 +34,8 @@ const ADDED: Additions = {
 
   digestQuery: true,
   digestReply: true,
+  pageQuery: true,
+  pageReply: true,
   replicate: ({ patch }) => patch !== undefined,
   pulledSlots: ({ outcomes, deltas }) => deltas !== undefined || outcomes.includes("large"),
   promised: ({ history, entry }) =>

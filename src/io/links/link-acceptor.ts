@@ -17,6 +17,7 @@ import type { ReadBarrier } from "../flow-control/read-barrier.ts";
 import { RoundRobinScheduler } from "../flow-control/round-robin-scheduler.ts";
 import { hasTooManyHeaders, targetOf } from "../network/http-request.ts";
 import { ignoreError } from "../network/ignore-socket-error.ts";
+import { loopbackName } from "../network/loopback.ts";
 import type { FindUser, SecretBytes, SecretList } from "../security/auth-proofs.ts";
 import { CERTIFICATE_FAULTS, FAULT_HEADER } from "../security/certificate-errors.ts";
 import { isCertifiedFor, nodeCertificateFault } from "../security/node-certificate.ts";
@@ -178,6 +179,7 @@ export class LinkAcceptor {
       secret: typeof secret === "function" ? secret() : secret,
       findUser,
       binding: tlsChannelBinding(socket),
+      loopback: loopbackName(socket),
     });
     const remoteAddress = addressOf(socket);
     let bytes = 0;
@@ -222,13 +224,13 @@ export class LinkAcceptor {
       if (step.frame !== undefined) webSocket.send(step.frame);
       if (step.kind === "send") return;
       end();
-      const { remote } = step;
+      const { remote, ciphers } = step;
       const serving = path === "client" ? this.#serving : undefined;
       const limits = this.#limits;
       const register = this.#links;
       const barrier = serving && this.#options.barrier;
-      const parts = { webSocket, socket, path, remote, limits, serving, barrier, isDialler: false, register };
-      new WebSocketLink(parts).start(this.#options.onLink);
+      const parts = { webSocket, socket, path, remote, ciphers, limits, serving, barrier, register };
+      new WebSocketLink({ ...parts, isDialler: false }).start(this.#options.onLink);
     };
     const timer = setTimeout(() => {
       refuse("ERR_TIMEOUT", `The peer did not finish the handshake within ${this.#limits.handshakeMs} ms`);

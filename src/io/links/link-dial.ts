@@ -12,6 +12,7 @@ import {
   LIMIT_HEADER,
   OPERATOR_HEADER,
 } from "../flow-control/connection-limits.ts";
+import { loopbackName } from "../network/loopback.ts";
 import { NOT_HTTP, type ResponseHead, sendGet } from "../network/raw-http.ts";
 import { sharedLookup } from "../network/shared-lookup.ts";
 import {
@@ -70,7 +71,6 @@ export function dialLink(options: DialOptions): Promise<Link> {
 class Dial {
   readonly #options: DialOptions;
   readonly #limits: LinkLimits;
-  readonly #handshake: DialerHandshake;
   readonly #upgrade = new WebSocketUpgrade();
   readonly #socket: Socket;
   readonly #settle: { readonly resolve: (link: Link) => void; readonly reject: (error: Error) => void };
@@ -79,13 +79,13 @@ class Dial {
   #connectTimer: NodeJS.Timeout | undefined;
   /** Set once the upgrade has succeeded. */
   #webSocket: WebSocket | undefined;
+  #handshake: DialerHandshake | undefined;
   #isSettled = false;
 
   constructor(options: DialOptions, resolve: (link: Link) => void, reject: (error: Error) => void) {
     this.#options = options;
     this.#settle = { resolve, reject };
     this.#limits = options.limits ?? resolveLinkLimits();
-    this.#handshake = new DialerHandshake(options.identity, options.path, options);
     const { address, ip, path, tls, signal, unref } = options;
     const request = {
       ...{ address, tls, path: `/${path}` },
@@ -121,7 +121,9 @@ class Dial {
     webSocket.on("error", this.#onError);
     webSocket.on("close", this.#onClose);
     webSocket.on("message", this.#onMessage);
-    this.#handshake.bind(tlsChannelBinding(socket));
+    const { identity, path, secret, user } = this.#options;
+    const facts = { binding: tlsChannelBinding(socket), loopback: loopbackName(socket) };
+    this.#handshake = new DialerHandshake(identity, path, { secret, user, ...facts });
     webSocket.send(this.#handshake.hello);
     if (rest.length > 0) socket.emit("data", rest);
   }
@@ -172,13 +174,13 @@ class Dial {
       this.#fail("ERR_PROTOCOL", "the peer sent an invalid handshake reply");
       return;
     }
-    const step = this.#handshake.receive(frame);
+    const step = this.#handshake!.receive(frame); // set with this listener
     if (step.kind === "send") this.#webSocket?.send(step.frame);
     else if (step.kind === "refused") this.#fail(step.code, step.reason);
     else this.#succeed(step);
   };
 
-  #succeed({ remote }: Extract<HandshakeStep, { kind: "done" }>): void {
+  #succeed({ remote, ciphers }: Extract<HandshakeStep, { kind: "done" }>): void {
     if (this.#isSettled || this.#webSocket === undefined) return;
     this.#finish();
     const webSocket = this.#webSocket;
@@ -190,6 +192,7 @@ class Dial {
       socket: this.#socket,
       path: this.#options.path,
       remote,
+      ciphers,
       limits: this.#limits,
       isDialler: true,
       register: undefined,

@@ -1,7 +1,7 @@
 // Links: authenticated WebSocket connections that carry messages. This file has their interfaces. Callers see
 // only messages: encoding, batching, the handshake and slow readers are handled below them. `link-dial.ts`
-// opens links, `link-acceptor.ts` accepts them, `link-handshake.ts` authenticates both sides, and
-// `websocket-link.ts` is the established link.
+// opens links, `link-acceptor.ts` accepts them, `link-handshake.ts` authenticates both sides and agrees on
+// keys, and `websocket-link.ts` is the established link.
 
 import type { Grants } from "../../base/connection/acl-grants.ts";
 import type { Message, Path } from "../../core/messages/message.ts";
@@ -35,6 +35,8 @@ export interface LocalIdentity {
   readonly needsAdmission?: boolean;
   /** What a node says about its cluster, in case the peer is in another one. */
   readonly standing?: ClusterStanding | undefined;
+  /** Whether a command opens the link to read one of the node's HTTP pages. @default false */
+  readonly isForPage?: boolean;
 }
 
 /** A client's identity. An omitted cluster name or cluster ID matches any cluster. */

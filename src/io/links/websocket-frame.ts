@@ -13,10 +13,14 @@ const LONGEST = 127;
 /** The largest payload sent as one buffer. Node allocates buffers below 4 KiB cheaply, from a pool. */
 export const SHORT_FRAME_BYTES_MAX = 4_000;
 
-/** Encodes a payload of at most {@link SHORT_FRAME_BYTES_MAX} bytes as a WebSocket frame. */
-export function shortFrame(frame: Uint8Array, isMasked: boolean): Buffer {
-  const bytes = frameHeader(frame.length, isMasked, frame.length);
-  bytes.set(frame, bytes.length - frame.length);
+/** Encodes a payload of `length` bytes, at most {@link SHORT_FRAME_BYTES_MAX}, as a WebSocket frame. */
+export function shortFrame(parts: readonly Uint8Array[], length: number, isMasked: boolean): Buffer {
+  const bytes = frameHeader(length, isMasked, length);
+  let at = bytes.length - length;
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
   return bytes;
 }
 

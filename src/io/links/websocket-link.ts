@@ -1,5 +1,5 @@
-// An established link over one WebSocket: batches outgoing messages, decodes incoming frames, and bounds
-// buffered data with backpressure.
+// An established link over one WebSocket: batches outgoing messages, decodes incoming frames, encrypts them
+// if the handshake has said so, and bounds buffered data with backpressure.
 //
 // When a frame is sent:
 // - Client requests: at the end of the event loop turn, so that concurrent calls share a frame. While several
@@ -20,17 +20,20 @@
 
 import type { Socket } from "node:net";
 import type WebSocket from "ws";
+import { FOR_PAGE } from "../../core/messages/capabilities.ts";
 import type { Message, Path } from "../../core/messages/message.ts";
 import { isInProtocol, PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import { decodeFrame, encodeFrame, releaseFrame } from "../../wire/codec.ts";
 import type { Borrowed } from "../../wire/column-packing.ts";
 import type { FrameCost } from "../../wire/field-codecs.ts";
 import { FRAME_ITEMS_MAX, type LinkLimits } from "../../wire/limits.ts";
-import { costOf } from "../../wire/schema.ts";
+import { costOf, type Source } from "../../wire/schema.ts";
 import type { OutputBufferLimit } from "../flow-control/output-buffer-limit.ts";
 import type { Writer } from "../flow-control/partial-frame-limit.ts";
 import type { ReadBarrier } from "../flow-control/read-barrier.ts";
 import { watchTransfers } from "../flow-control/transfer-progress.ts";
+import { TAG_BYTES } from "../security/cipher-state.ts";
+import type { Ciphers } from "../security/noise-handshake.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../time/real-timers.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
 import type { RequestInbox, RequestInboxPorts } from "./request-inbox.ts";
@@ -42,8 +45,8 @@ export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003,
 /** Milliseconds after `close()` until the socket is destroyed, if the peer does not close too. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
-/** A frame's maximum overhead, in bytes and msgpack items, for its message array and protocol version. */
-const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
+/** A frame's maximum overhead, in bytes and msgpack items, for its message array, version and tag. */
+const FRAME_COST: FrameCost = { bytes: 16 + TAG_BYTES, items: 2 };
 
 /**
  * A batch with more bytes takes several frames. The peer then works on one while the next arrives, and holds
@@ -100,6 +103,8 @@ export interface LinkParts {
   readonly socket: Socket;
   readonly path: Path;
   readonly remote: RemoteIdentity;
+  /** `undefined` if the frames are not encrypted. */
+  readonly ciphers: Ciphers | undefined;
   readonly limits: LinkLimits;
   /** Set on a node's links to clients. */
   readonly serving?: Serving | undefined;
@@ -117,6 +122,7 @@ export class WebSocketLink implements Link, Writer {
   readonly remote: RemoteIdentity;
   readonly remoteAddress: string;
   readonly #parts: LinkParts;
+  readonly #source: Source;
   /** Whether this is a client's end of the link, where small batches wait for replies. */
   readonly #isClient: boolean;
   #handlers: LinkHandlers | undefined;
@@ -146,6 +152,8 @@ export class WebSocketLink implements Link, Writer {
     this.#isClient = parts.isDialler && parts.path === "client";
     this.path = parts.path;
     this.remote = parts.remote;
+    const { role, capabilities } = parts.remote;
+    this.#source = { path: parts.path, from: role, isForPage: capabilities.includes(FOR_PAGE) };
     this.remoteAddress = `${parts.socket.remoteAddress ?? "unknown"}:${parts.socket.remotePort ?? 0}`;
     this.#bytesReadBefore = parts.socket.bytesRead;
     this.#inbox = parts.serving?.openInbox({
@@ -300,11 +308,11 @@ export class WebSocketLink implements Link, Writer {
   }
 
   #sendFrame(batch: readonly Message[]): void {
-    const { webSocket, socket, limits, isDialler } = this.#parts;
+    const { webSocket, socket, limits, isDialler, ciphers } = this.#parts;
     if (webSocket.readyState !== webSocket.OPEN) return;
     const borrowed: Borrowed[] = [];
     const frame = encodeFrame(batch, borrowed);
-    let { length } = frame;
+    let length = frame.length + (ciphers === undefined ? 0 : TAG_BYTES);
     for (const { bytes } of borrowed) length += bytes.length;
     const isPrevious = this.remote.protocol < PROTOCOL_3;
     if (length > limits.frameBytesMax[this.path] || (isPrevious && length > limits.previousFrameBytesMax)) {
@@ -313,20 +321,18 @@ export class WebSocketLink implements Link, Writer {
         this.#handlers?.onOversized?.(message, `a ${message.kind} of ${length} bytes`);
       return;
     }
+    const plain = partsOf(frame, borrowed);
+    const parts = ciphers?.sending.encrypt(plain) ?? plain;
     // Without backpressure, a small frame needs no completion callback.
     if (length <= SHORT_FRAME_BYTES_MAX && webSocket.bufferedAmount === 0 && !webSocket.isPaused) {
-      socket.write(shortFrame(frame, isDialler));
+      socket.write(shortFrame(parts, length, isDialler));
       return;
     }
     socket.cork();
     socket.write(frameHeader(length, isDialler));
-    let from = 0;
-    for (const { at, bytes } of borrowed) {
-      if (at > from) socket.write(frame.subarray(from, at));
-      socket.write(bytes);
-      from = at;
-    }
-    socket.write(frame.subarray(from), () => {
+    const last = parts.pop()!; // there is at least one
+    for (const part of parts) socket.write(part);
+    socket.write(last, () => {
       releaseFrame(frame);
       this.#handlers?.onLargeWritten?.(batch);
       this.#onSent();
@@ -350,10 +356,16 @@ export class WebSocketLink implements Link, Writer {
     if (this.#parts.webSocket.isPaused) this.#inbox?.resume();
   }
 
-  #receive(data: Uint8Array, isBinary: boolean): void {
+  #receive(frame: Uint8Array, isBinary: boolean): void {
     if (this.#state !== "open") return;
     if (!isBinary) {
       this.#close(CLOSE_CODES.notBinary, "protocol: a text frame");
+      return;
+    }
+    const { ciphers } = this.#parts;
+    const data = ciphers === undefined ? frame : ciphers.receiving.decrypt(frame);
+    if (data === undefined) {
+      this.terminate("protocol: a frame was changed, repeated or reordered on its way");
       return;
     }
     if (this.#inbox !== undefined) {
@@ -371,7 +383,7 @@ export class WebSocketLink implements Link, Writer {
   }
 
   #decode(data: Uint8Array): readonly Message[] {
-    const decoded = decodeFrame(data, { path: this.path, from: this.remote.role });
+    const decoded = decodeFrame(data, this.#source);
     if (decoded.ok) return decoded.messages;
     this.#close(CLOSE_CODES.protocolError, `protocol: ${decoded.reason}`);
     return [];
@@ -432,6 +444,19 @@ export class WebSocketLink implements Link, Writer {
     this.#parts.register?.delete(this);
     this.#handlers?.onClose(this.#reason ?? reason);
   }
+}
+
+/** Returns the frame's bytes in order, with the borrowed values in their places. */
+function partsOf(frame: Uint8Array, borrowed: readonly Borrowed[]): Uint8Array[] {
+  if (borrowed.length === 0) return [frame];
+  const parts: Uint8Array[] = [];
+  let from = 0;
+  for (const { at, bytes } of borrowed) {
+    if (at > from) parts.push(frame.subarray(from, at));
+    parts.push(bytes);
+    from = at;
+  }
+  return [...parts, frame.subarray(from)];
 }
 
 const NO_BARRIER: Pick<ReadBarrier, "pass"> = { pass: (handle) => handle() };

@@ -2,10 +2,12 @@
 
 import type { IncomingMessage } from "node:http";
 
+export type RequestHead = Pick<IncomingMessage, "method" | "url" | "headers" | "rawHeaders">;
+
 /** A request with more headers than this is rejected. The HTTP server limits their total size. */
 export const HEADERS_MAX = 64;
 
-export function hasTooManyHeaders({ rawHeaders }: IncomingMessage): boolean {
+export function hasTooManyHeaders({ rawHeaders }: RequestHead): boolean {
   return rawHeaders.length > 2 * HEADERS_MAX;
 }
 
@@ -20,7 +22,7 @@ export interface RequestTarget {
  * Parses the request target. Clients that use a proxy, or mistake the server for one, send an absolute URL,
  * whose host overrides the Host header (RFC 9112, section 3.2.2).
  */
-export function targetOf({ url = "", headers }: IncomingMessage): RequestTarget {
+export function targetOf({ url = "", headers }: RequestHead): RequestTarget {
   const [, authority, path = url] = /^https?:\/\/([^/?#]*)(.*)$/i.exec(url) ?? [];
   const host = authority === undefined ? headers.host : authority.slice(authority.lastIndexOf("@") + 1);
   return { path: /^[^?#]*/.exec(path)![0] || "/", host };

@@ -1,9 +1,10 @@
 // Opens a node's authenticated connections (links): dials other nodes, and accepts nodes and clients within
 // the connection limits. Each handshake uses the current credentials and cluster ID. Once open, a link is
-// handled by peer-links.ts or client-links.ts.
+// handled by peer-links.ts, client-links.ts or page-link.ts.
 
 import type { Server } from "node:http";
 import { CacheError } from "../../base/errors.ts";
+import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import {
   CONNECTION_LIMITS,
   type ConnectionLimit,
@@ -21,6 +22,7 @@ import {
 } from "../../io/links/link.ts";
 import { LinkAcceptor, type Refusal } from "../../io/links/link-acceptor.ts";
 import { dialLink, refusalDelayMs } from "../../io/links/link-dial.ts";
+import { isLoopbackIp } from "../../io/network/loopback.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { reachedItself } from "../../wire/handshake.ts";
 import { resolveLinkLimits } from "../../wire/limits.ts";
@@ -40,6 +42,8 @@ const REFUSAL_CODES: readonly string[] = [
 const DIAL_TIMEOUT_MS = 2_000;
 /** The log names each connection limit at most this often. */
 const WARNING_INTERVAL_MS = 60_000;
+/** The status names at most this many peers whose links are not encrypted. */
+const PLAIN_PEERS_MAX = 16;
 
 export interface LinkEndpointSetup extends ConnectionBudget {
   readonly options: ResolvedNodeOptions;
@@ -76,6 +80,8 @@ export class LinkEndpoint {
   /** The counts start at 0, because Prometheus sees no increase in a counter's first sample. */
   readonly #refusals = new Map(REFUSAL_CODES.map((code) => [code, 0]));
   readonly #warnedMs = new Map<ConnectionLimit, number>();
+  /** The open links to the previous release on other machines, with the names of their peers. */
+  readonly #plainLinks = new Map<Link, string>();
 
   constructor(setup: LinkEndpointSetup, ports: LinkEndpointPorts) {
     const { options } = setup;
@@ -123,6 +129,12 @@ export class LinkEndpoint {
   /** Refused connections since the start, by reason. */
   get refusals(): ReadonlyMap<string, number> {
     return this.#refusals;
+  }
+
+  /** See `NodeStatus.plainPeers`. */
+  get plainPeers(): readonly string[] | undefined {
+    if (!this.#credentials.isSecured) return undefined;
+    return [...new Set(this.#plainLinks.values())].sort().slice(0, PLAIN_PEERS_MAX);
   }
 
   /** Starts to accept the server's connections. */
@@ -195,9 +207,23 @@ export class LinkEndpoint {
   /** Wraps `onLink`, so that a new link is closed instead if its secret was revoked during the handshake. */
   #whileValid(onLink: (link: Link) => LinkHandlers): (link: Link) => LinkHandlers {
     return (link) => {
-      if (this.#credentials.isValid(link.remote.access)) return onLink(link);
+      if (this.#credentials.isValid(link.remote.access)) return this.#noteIfPlain(link, onLink(link));
       link.terminate("its secret was revoked during the handshake");
       return NO_HANDLERS;
+    };
+  }
+
+  #noteIfPlain(link: Link, handlers: LinkHandlers): LinkHandlers {
+    const { remote, remoteAddress } = link;
+    const ip = remoteAddress.slice(0, remoteAddress.lastIndexOf(":"));
+    if (remote.protocol >= PROTOCOL_3 || this.#options.tls !== undefined || isLoopbackIp(ip)) return handlers;
+    this.#plainLinks.set(link, remote.role === "node" ? remote.id : `a client at ${ip}`);
+    return {
+      ...handlers,
+      onClose: (reason) => {
+        this.#plainLinks.delete(link);
+        handlers.onClose(reason);
+      },
     };
   }
 

@@ -16,7 +16,7 @@ import { type Grants, mayUse } from "../../base/connection/acl-grants.ts";
 import { isLoopbackHost, parseAddress } from "../../base/connection/address.ts";
 import { CONNECTION_LIMITS, type ConnectionLimit } from "../../io/flow-control/connection-limits.ts";
 import { type Access, OPEN_ACCESS } from "../../io/links/link.ts";
-import { hasTooManyHeaders, targetOf } from "../../io/network/http-request.ts";
+import { hasTooManyHeaders, type RequestHead, targetOf } from "../../io/network/http-request.ts";
 import { CHALLENGE_HEADER, challengeAt, type HttpProof, proofIn } from "../../io/security/http-proof.ts";
 import { wallMs } from "../../io/time/clock.ts";
 import { listenThroughTcpServer } from "../links/bun-listener.ts";
@@ -159,6 +159,12 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
   });
 }
 
+/** Answers a `GET` of `target` by a caller that has logged in on a link. */
+export async function answerPage(pages: HttpPages, target: string, access: Access): Promise<Answer> {
+  const request = { method: "GET", url: target, headers: {}, rawHeaders: [] };
+  return await answerTo(pages, { isSecured: true }, request, access);
+}
+
 function respond(answer: Answer, request: IncomingMessage, response: ServerResponse, isLast: boolean): void {
   const body = Buffer.from(answer.body);
   response.writeHead(answer.status, {
@@ -176,8 +182,8 @@ function respond(answer: Answer, request: IncomingMessage, response: ServerRespo
 
 function answerTo(
   pages: HttpPages,
-  guard: HttpGuard,
-  request: IncomingMessage,
+  guard: Pick<HttpGuard, "isSecured">,
+  request: RequestHead,
   access: Access | undefined,
 ): Answer | Promise<Answer> {
   if (hasTooManyHeaders(request)) return { status: 431, type: TEXT, body: "Too many headers\n" };

@@ -15,6 +15,7 @@ export interface CallerOrders {
   /** The folder of the client's package; `undefined` for a Redis client. */
   readonly folder: string | undefined;
   readonly url: string;
+  readonly secret: string | readonly string[] | undefined;
   /** The addresses of the nodes' Redis ports. */
   readonly redis: readonly string[];
 }
@@ -74,7 +75,11 @@ async function answer(question: "report" | "end"): Promise<void> {
 async function connectWith(folder: string): Promise<Cache> {
   const entry = pathToFileURL(join(folder, "dist", "src", "index.js")).href;
   const library = (await import(entry)) as { readonly connect: typeof connect };
-  return library.connect(orders.url, { timeout: CALL_TIMEOUT_MS, connectTimeout: 60_000 });
+  return library.connect(orders.url, {
+    secret: orders.secret,
+    timeout: CALL_TIMEOUT_MS,
+    connectTimeout: 60_000,
+  });
 }
 
 /** Prefixes all keys with this client's name, so that each client has its own keys. */

@@ -16,7 +16,7 @@ export class Callers {
    */
   async start(name: string, folder: string | undefined, cluster: LocalCluster): Promise<void> {
     const redis = cluster.nodes().map(({ redisAddress }) => redisAddress!);
-    const orders: CallerOrders = { name, folder, url: cluster.url(), redis };
+    const orders: CallerOrders = { name, folder, url: cluster.url(), redis, secret: cluster.http().secret };
     const child = fork(PROGRAM, [JSON.stringify(orders)], { execArgv: ["--import", "tsx"] });
     this.#processes.set(name, child);
     await this.#hear(name, child);

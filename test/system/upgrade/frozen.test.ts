@@ -15,6 +15,8 @@ const SOURCES: readonly Source[] = [
   { path: "client", from: "node" },
   { path: "peer", from: "node" },
   { path: "gossip", from: "node" },
+  { path: "client", from: "client", isForPage: true },
+  { path: "client", from: "node", isForPage: true },
 ];
 
 const previous = await previousModule<typeof codec>("wire/codec.ts");

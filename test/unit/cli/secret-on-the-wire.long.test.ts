@@ -70,7 +70,7 @@ test.for([
     expect(stderr, line).not.toContain("error");
   }
 
-  expect(relay.sent()).toContain("GET /metrics");
+  expect(new Set(relay.sent().match(/GET \S+(?= HTTP)/g))).toEqual(new Set(["GET /client"]));
   expect(relay.sent()).not.toMatch(/Bearer|Basic|the secret of/);
 });
 

@@ -680,6 +680,8 @@ export const MESSAGE_ARBITRARIES = {
   }),
   askReport: fc.record({ kind: kind("askReport"), sinceMs: millis }),
   report: fc.record({ kind: kind("report"), text: bytes }),
+  pageQuery: fc.record({ kind: kind("pageQuery"), target: fc.string() }),
+  pageReply: fc.record({ kind: kind("pageReply"), status: count, body: bytes }),
   confirm: fc.record({
     kind: kind("confirm"),
     id,

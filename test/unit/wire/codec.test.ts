@@ -16,6 +16,8 @@ const SOURCES: readonly Source[] = [
   { path: "client", from: "node" },
   { path: "peer", from: "node" },
   { path: "gossip", from: "node" },
+  { path: "client", from: "client", isForPage: true },
+  { path: "client", from: "node", isForPage: true },
 ];
 const KINDS = Object.keys(MESSAGE_ARBITRARIES) as Message["kind"][];
 

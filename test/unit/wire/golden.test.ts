@@ -336,7 +336,7 @@ describe("the bytes of the handshake do not change", () => {
     ring: { slotCount: 16_384, capPercent: 104, hashVersion: 1, replicas: 3 },
   };
   const nonce = Uint8Array.from({ length: 32 }, (_, index) => index);
-  const hello = encodeHandshake({
+  const greeting = {
     type: "hello",
     protocolMin: 1,
     protocolMax: 1,
@@ -344,7 +344,8 @@ describe("the bytes of the handshake do not change", () => {
     isSecured: true,
     nonce,
     identity,
-  });
+  } as const;
+  const hello = encodeHandshake(greeting);
 
   test.each([
     [
@@ -353,6 +354,14 @@ describe("the bytes of the handshake do not change", () => {
       "920098010191a178c3c420000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f98" +
         "01a163a26731a26e31cb4278bcfe56800000ae3132372e302e302e313a373430300094cd4000680103a0c0",
     ],
+    [
+      "hello with an offer of encryption",
+      encodeHandshake({ ...greeting, encryption: { offer: Uint8Array.of(1, 2), loopback: "l" } }),
+      "92009a010191a178c3c420000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f98" +
+        "01a163a26731a26e31cb4278bcfe56800000ae3132372e302e302e313a373430300094cd4000680103a0c0" +
+        "9092c4020102a16c",
+    ],
+    ["encrypted", encodeHandshake({ type: "encrypted", answer: Uint8Array.of(1, 2) }), "920591c4020102"],
     [
       "challenge",
       encodeHandshake({ type: "challenge", nonce }),
@@ -394,7 +403,7 @@ test("the numbers of kinds and error codes do not change", () => {
       "catchUpReply 28, probe 29, ack 30, probeRequest 31, nack 32, gossip 33, sync 34, departed 116, " +
       "redisAddress 37, publish 38, shardPublish 118, shardListeners 119, post 115, relay 117, poll 113, polled 114, listeners 45, listening 46, overloaded 39, trackSlots 40, trackingSlots 41, trackedChanges 42, memoryInfo 122, buildInfo 120, secrets 43, snapshot 111, keepPlace 85, recover 86, place 44, " +
       "claim 50, claimed 51, queue 92, queued 93, invalidateUpTo 57, follow 80, followed 81, release 53, invalidateAll 54, pendingCutoff 123, invalidateRules 59, invalidateTags 58, invalidated 56, " +
-      "promise 60, promised 61, decide 62, askReport 100, report 101, confirm 95, settle 63, " +
+      "promise 60, promised 61, decide 62, askReport 100, report 101, pageQuery 94, pageReply 96, confirm 95, settle 63, " +
       "use 76, purged 70, purgeAck 71, absenceQuery 72, absenceReply 73, used 74, idle 79, pinnedRoom 75, " +
       "stopping 82, forget 83, forgetSlots 84, versionQuery 126, versionReply 127, digestQuery 64, digestReply 65, " +
       "leasePing 47, leasePong 49, revokeLeases 68, leasesRevoked 69, safetyQuery 77, safetyReply 78",

@@ -29,7 +29,8 @@ const GET: Message = { kind: "get", id: 1, key: "k", read: "one", want: "value",
 const UNKNOWN_KINDS = [112, 5_000];
 
 function sourceOf(kind: string): Source {
-  return [CLIENT, NODE, PEER, GOSSIP].find((source) => allowedFrom(source).has(kind))!;
+  const forPages = [CLIENT, NODE].map((source) => ({ ...source, isForPage: true }));
+  return [CLIENT, NODE, PEER, GOSSIP, ...forPages].find((source) => allowedFrom(source).has(kind))!;
 }
 
 /** Decodes a frame into plain arrays that a test can modify. */

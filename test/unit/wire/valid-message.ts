@@ -424,6 +424,8 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   secrets: { fingerprints: listOf(shortName, 4) },
   askReport: { sinceMs: millis },
   report: { text: bytes },
+  pageQuery: { target: text },
+  pageReply: { status: count, body: bytes },
   trackedChanges: {
     round: count,
     seq: count,

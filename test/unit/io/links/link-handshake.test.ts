@@ -2,10 +2,14 @@ import { describe, expect, test } from "vitest";
 import { PROTOCOL_MAX } from "../../../../src/core/messages/protocol.ts";
 import {
   AcceptorHandshake,
+  type AcceptorProof,
   DialerHandshake,
+  type DialerProof,
   type HandshakeStep,
 } from "../../../../src/io/links/link-handshake.ts";
 import { deriveUserKey, fingerprint, type User } from "../../../../src/io/security/auth-proofs.ts";
+import { initiate } from "../../../../src/io/security/noise-handshake.ts";
+import { decodeHandshake, encodeHandshake, type Hello } from "../../../../src/wire/handshake.ts";
 import { CLIENT, NODE, OTHER_NODE } from "./link-fixture.ts";
 
 /** Returns the frame of a handshake step, which must have one. */
@@ -15,9 +19,9 @@ function frameOf(step: HandshakeStep): Uint8Array {
 }
 
 /** Runs a handshake up to the point where the connecting side has produced its proof. */
-function begin(secrets: { readonly dialer: string; readonly acceptor: string }) {
-  const dialer = new DialerHandshake(OTHER_NODE, "peer", { secret: secrets.dialer });
-  const acceptor = new AcceptorHandshake(NODE, "peer", { secret: secrets.acceptor });
+function begin(secrets: { readonly dialer: string; readonly acceptor: string }, loopback = "") {
+  const dialer = new DialerHandshake(OTHER_NODE, "peer", { secret: secrets.dialer, loopback });
+  const acceptor = new AcceptorHandshake(NODE, "peer", { secret: secrets.acceptor, loopback });
   const challenge = frameOf(acceptor.receive(dialer.hello));
   const proof = frameOf(dialer.receive(challenge));
   return { dialer, acceptor, challenge, proof };
@@ -68,7 +72,7 @@ describe("the handshake with a secret", () => {
   });
 
   test("refuses an acceptor's reply that was altered or replayed", () => {
-    const { dialer, acceptor, proof } = begin(SAME);
+    const { dialer, acceptor, proof } = begin(SAME, "loopback");
     const ready = frameOf(acceptor.receive(proof));
     const forged = new Uint8Array(ready);
     // Change the node ID inside the acceptor's welcome message.
@@ -244,10 +248,81 @@ describe("the handshake of a user", () => {
   });
 });
 
+describe("the choice of encryption", () => {
+  const user: User = {
+    name: "api",
+    keys: ["old", "hers"].map((secret) => deriveUserKey("api", secret)),
+    grants: { classes: ["read"], prefixes: ["tenant:"] },
+  };
+  const binding = Uint8Array.of(1);
+
+  function meet(mine: DialerProof, theirs: AcceptorProof, change = (hello: Hello) => hello) {
+    const dialer = new DialerHandshake(CLIENT, "client", { secret: "sesame", ...mine });
+    const acceptor = new AcceptorHandshake(NODE, "client", {
+      secret: "sesame",
+      findUser: () => user,
+      ...theirs,
+    });
+    const hello = encodeHandshake(change(decodeHandshake(dialer.hello) as Hello));
+    const accepted = acceptor.receive(frameOf(dialer.receive(frameOf(acceptor.receive(hello)))));
+    return { accepted, dialled: dialer.receive(frameOf(accepted)) };
+  }
+
+  test.each<[string, DialerProof, AcceptorProof]>([
+    ["neither side is on loopback", {}, {}],
+    ["only the dialer is on loopback", { loopback: "a" }, {}],
+    ["only the acceptor is on loopback", {}, { loopback: "a" }],
+    ["the sides are on different loopback connections", { loopback: "a" }, { loopback: "b" }],
+    ["the sides share only their later secrets", { secret: ["x", "sesame"] }, { secret: ["y", "sesame"] }],
+    ["the sides prefer different secrets", { secret: ["x", "y"] }, { secret: ["y", "x"] }],
+    ["a user logs in with one of two secrets", { user: "api", secret: ["next", "hers"] }, {}],
+  ])("gives both sides matching ciphers when %s", (_, mine, theirs) => {
+    const { accepted, dialled } = meet(mine, theirs);
+    if (accepted.kind !== "done" || dialled.kind !== "done") throw new Error("the handshake failed");
+
+    const message = Buffer.concat(dialled.ciphers!.sending.encrypt([Uint8Array.of(7)]));
+
+    expect([...accepted.ciphers!.receiving.decrypt(message)!]).toEqual([7]);
+    expect(Buffer.from(accepted.frame!).toString("latin1")).not.toMatch(/tenant:|genesis/);
+  });
+
+  test.each([
+    ["on one loopback connection", { loopback: "a" }],
+    ["under TLS", { binding }],
+  ])("gives no ciphers %s", (_, facts) => {
+    const plain = { kind: "done", ciphers: undefined };
+
+    expect(meet(facts, facts)).toMatchObject({ accepted: plain, dialled: plain });
+  });
+
+  test.each<[string, (hello: Hello) => Hello]>([
+    ["loses its offer", (hello) => ({ ...hello, encryption: undefined })],
+    ["poses as the previous release", (hello) => ({ ...hello, protocolMax: 2, encryption: undefined })],
+    ["claims loopback", (hello) => ({ ...hello, encryption: { ...hello.encryption!, loopback: "a" } })],
+    [
+      "gets another's offer",
+      (hello) => ({ ...hello, encryption: { offer: initiate().offer, loopback: "" } }),
+    ],
+  ])("refuses the link if the hello %s on its way", (_, change) => {
+    const refused = { kind: "refused", code: "ERR_UNAUTHORIZED" };
+
+    for (const mine of [{}, { user: "api", secret: "hers" }])
+      expect(meet(mine, { loopback: "a" }, change)).toMatchObject({ accepted: refused, dialled: refused });
+  });
+
+  test("refuses a plain or encrypted answer that was recorded on another connection", () => {
+    for (const loopback of ["a", ""]) {
+      const recorded = frameOf(meet({ loopback }, { loopback }).accepted);
+      const { dialer } = begin(SAME);
+
+      expect(dialer.receive(recorded)).toMatchObject({ kind: "refused", code: "ERR_UNAUTHORIZED" });
+    }
+  });
+});
+
 describe("the handshake under TLS", () => {
   test("accepts no proof that was made for another connection", () => {
-    const dialer = new DialerHandshake(OTHER_NODE, "peer", { secret: "sesame" });
-    dialer.bind(Uint8Array.of(1));
+    const dialer = new DialerHandshake(OTHER_NODE, "peer", { secret: "sesame", binding: Uint8Array.of(1) });
     const acceptor = new AcceptorHandshake(NODE, "peer", { secret: "sesame", binding: Uint8Array.of(2) });
 
     const answer = acceptor.receive(frameOf(dialer.receive(frameOf(acceptor.receive(dialer.hello)))));

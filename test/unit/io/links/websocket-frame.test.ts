@@ -30,7 +30,7 @@ test.each([
     Buffer.alloc(size, `${size};`),
   );
 
-  for (const frame of frames) socket.write(shortFrame(frame, isDialler));
+  for (const frame of frames) socket.write(shortFrame([frame], frame.length, isDialler));
 
   await vi.waitFor(() => expect(received.length).toBe(frames.length), 4_000);
   expect(frames.findIndex((frame, index) => !frame.equals(received[index]!))).toBe(-1);
