@@ -40,7 +40,7 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
     withCache(options, (cache, driver) =>
       withCleanUp(
         async () => {
-          const target = { cache, redis: new RedisEntries(driver) };
+          const target = { cache, driver, redis: new RedisEntries(driver) };
           const before = await maybeView(options);
           for await (const outcome of importEntries(target, source.chunks(), options))
             report.add(outcome, source.share);

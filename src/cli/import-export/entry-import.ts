@@ -1,8 +1,10 @@
 // Imports JSON Lines into a cluster. An invalid line is reported and skipped. If the cluster fails, the
 // import stops; every line before the failed one has been processed.
 
+import type { ClientDriver } from "../../client/driver/client-driver.ts";
 import type { Cache } from "../../index.ts";
 import { wallMs } from "../../io/time/clock.ts";
+import { storeInPieces } from "./collection-pieces.ts";
 import { inOrder } from "./concurrent-map.ts";
 import { isLockEntry } from "./detect-lock-entries.ts";
 import type { ExpiryOptions } from "./entry-expiry.ts";
@@ -21,6 +23,7 @@ export interface ImportPlan extends Pick<ExpiryOptions, "ttlUnit" | "timeZone"> 
 /** Where an import writes. `redis` takes the entries that only Redis clients can see, `cache` the rest. */
 export interface ImportTarget {
   readonly cache: Cache;
+  readonly driver: ClientDriver;
   readonly redis: Pick<RedisEntries, "write">;
 }
 
@@ -76,7 +79,10 @@ function inOrderOfKey(store: Store): Store {
   };
 }
 
-async function storeEntry({ cache, redis }: ImportTarget, entry: LineEntry): Promise<LineOutcome["kind"]> {
+async function storeEntry(
+  { cache, driver, redis }: ImportTarget,
+  entry: LineEntry,
+): Promise<LineOutcome["kind"]> {
   if (isLockEntry(entry)) return "lock";
   const { key, value, expiresAt, tags, pinned, evictLast } = entry;
   const ttl = expiresAt === undefined ? undefined : Math.ceil(expiresAt - wallMs());
@@ -85,14 +91,15 @@ async function storeEntry({ cache, redis }: ImportTarget, entry: LineEntry): Pro
     await redis.write(entry, ttl ?? 0);
     return "stored";
   }
-  await cache.set(key, value, {
+  const options: Parameters<Cache["set"]>[2] = {
     timeout: WRITE_MS_MAX,
     // As a number, a TTL of some decades could be refused as a timestamp.
     ...(ttl === undefined ? {} : { ttl: `${ttl}ms` }),
     ...(tags === undefined ? {} : { tags }),
     pinned,
     evictLast,
-  });
+  };
+  await storeInPieces(value, { driver, key, set: (part) => cache.set(key, part, options) });
   return "stored";
 }
 

@@ -5,6 +5,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type EmbeddedNode, startNode } from "../../../src/index.ts";
@@ -61,6 +62,54 @@ describe("ringhold snapshot", () => {
     expect(stderr).toContain("the cache is full, and evicted");
     // The store goes on freeing a few segments after the last write.
     expect((stored - evicted) / (await small.cache().size())).toBeCloseTo(1, 1);
+  });
+
+  describe("import of a collection over 8 MiB", () => {
+    const MEMBERS = Array.from({ length: 2_500 }, (_, index) => `${index}`.padEnd(4_000, "m"));
+    const importLines = (on: EmbeddedNode, lines: readonly object[]) => {
+      const file = join(folder, "collections.jsonl");
+      writeFileSync(file, lines.map((line) => JSON.stringify(line)).join("\n"));
+      return snapshot(on, "import", file, "--json");
+    };
+
+    test("stores it in pieces, and keeps its order, TTL and tags", async () => {
+      const target = await startNode({ listen: "127.0.0.1:0" });
+      onTestFinished(() => target.stop());
+      const [file, expiresAt] = [join(folder, "collections-again.jsonl"), Date.now() + 3_600_000];
+      const lines = [
+        { key: "list", list: [...MEMBERS, MEMBERS[0]], tags: ["large"] },
+        { key: "scores", sortedSet: Object.fromEntries(MEMBERS.map((member, index) => [member, index])) },
+        { database: 3, redisKey: "k".repeat(2_000), set: MEMBERS },
+      ];
+
+      await importLines(target, [{ ...lines[0], expiresAt: new Date(expiresAt) }, ...lines.slice(1)]);
+
+      await snapshot(target, "export", file);
+      const exported = readFileSync(file, "utf8")
+        .trim()
+        .split("\n")
+        .map((line) => JSON.parse(line));
+      const nameOf = ({ key = "z" }: { key?: string }): string => key;
+      exported.sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+      expect(
+        lines.map((line, index) =>
+          isDeepStrictEqual({ ...exported[index], expiresAt: 0 }, { ...line, expiresAt: 0 }),
+        ),
+      ).toEqual([true, true, true]);
+      expect(Math.abs(Date.parse(exported[0].expiresAt) - expiresAt)).toBeLessThan(30_000);
+      // A node lists the large collections that it has stored whole.
+      expect(Math.max(...target.status().largeCollections!.map(({ bytes }) => bytes))).toBeLessThan(2 ** 20);
+    });
+
+    test("stores none of it when it exceeds the node's limit", async () => {
+      const small = await startNode({ listen: "127.0.0.1:0", memory: "36mb" });
+      onTestFinished(() => small.stop());
+
+      const { code, stderr } = await importLines(small, [{ key: "set", set: MEMBERS }]);
+
+      expect([code, stderr]).toEqual([1, expect.stringContaining("allowed")]);
+      expect(await small.cache().has("set")).toBe(false);
+    });
   });
 
   test("export and import carry keys, values, times to live and tags", async () => {
