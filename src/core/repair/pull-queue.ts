@@ -64,7 +64,12 @@ export class PullQueue {
   /** When the source will count as silent. */
   get silentMs(): number {
     const sinceMs = Math.min(this.check.sinceMs, this.inFlight[0]?.sentMs ?? Number.POSITIVE_INFINITY);
-    return sinceMs + this.patienceMs * (this.inFlight.some(({ isLarge }) => isLarge) ? LARGE_PATIENCE : 1);
+    return sinceMs + this.timeFor(this.patienceMs);
+  }
+
+  /** How long a reply may take that otherwise has `ms`. */
+  timeFor(ms: number): number {
+    return this.inFlight.some(({ isLarge }) => isLarge) ? ms * LARGE_PATIENCE : ms;
   }
 
   /** The first of the slots that were queued ahead of the others. */

@@ -93,6 +93,13 @@ function join({ world }: Cluster): void {
   world.startNode("n4");
 }
 
+/** The copy takes 6 s, which is three times as long as any other pull may. */
+function joinSlowly({ world, write }: Cluster): void {
+  for (const other of IDS.slice(0, -1)) world.network.throttle("n4", other, 1.5);
+  world.startNode("n4");
+  write(10_000);
+}
+
 function failOverToLagging({ world, write, replicas }: Cluster): void {
   const [first, second] = replicas();
   world.cut([first!], [second!]);
@@ -109,6 +116,7 @@ test.each([
   ["a restart of the first replica", 1, restart(0)],
   ["a failover to a replica that lags", 1, failOverToLagging],
   ["a join", 1, join],
+  ["a join over a slow link", 1, joinSlowly],
 ])("After %s, no write fails, and replicas agree after %i whole copies", (_, wholeCopies, disturb) => {
   const cluster = startBusyCluster();
   const { world, counts, write, sizes } = cluster;
