@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { Outbox } from "../../../../src/core/cluster/outbox.ts";
 import { LoadLeases } from "../../../../src/core/loading/load-leases.ts";
+import { PROTOCOL_3 } from "../../../../src/core/messages/protocol.ts";
 import type { ClaimReply } from "../../../../src/core/messages/replies.ts";
 import type { ClaimRequest } from "../../../../src/core/messages/requests.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
@@ -62,6 +63,18 @@ describe("LoadLeases", () => {
 
     expect(replies()).toEqual(clients.map((client) => [client, "yours", false]));
     expect(version).toBe(placeholder);
+  });
+
+  test("claim returns an entry with a long header to no client of the previous release", () => {
+    const tags = Array.from({ length: 256 }, (_, hash) => ({ hash, text: Uint8Array.of(hash) }));
+    const bytes = withMetadata(Uint8Array.of(1), 2, { staleMs: 0, loadMs: 0, tags });
+    held = value("k", 5, { format: 0, value: bytes });
+    loads.opened(1, PROTOCOL_3 - 1);
+    loads.opened(2, PROTOCOL_3);
+
+    for (const client of [1, 2]) claim(client, 0);
+
+    expect(outbox.take()).toMatchObject([{ message: { kind: "failed" } }, { message: { status: "fresh" } }]);
   });
 
   test("claim fails for the holder and its waiters, and says nothing before, when no quorum stores the placeholder", () => {

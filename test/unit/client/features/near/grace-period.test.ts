@@ -3,6 +3,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { ChangeLogCursors } from "../../../../../src/client/features/near/change-log-cursors.ts";
 import { NearCache } from "../../../../../src/client/features/near/near-cache.ts";
+import { withMetadata } from "../../../../../src/core/shared/entry-metadata.ts";
 import { TEST_HASHES } from "../../../../support/contract/store-contract.ts";
 
 const [STALE_MS, GRACE_MS] = [50, 1_000];
@@ -74,4 +75,48 @@ test("a read replaces a loaded value of a higher version, which get never return
   read("key", 2);
 
   expect([near.get("key"), near.inGrace("key")]).toMatchObject([{ version: 2 }, { version: 2 }]);
+});
+
+test.each([
+  ["write", "key"],
+  ["clear", "k"],
+  ["invalidate", ""],
+] as const)("inGrace returns no entry once the client has begun to %s it", (access, key) => {
+  const value = withMetadata(VALUE.value, VALUE.format, {
+    staleMs: 0,
+    loadMs: 0,
+    tags: [{ hash: 7, text: Uint8Array.of(7) }],
+  });
+  near.loading("key")({ ...VALUE, format: 0, value });
+  near.loading("other")(VALUE);
+
+  near.changing({ access, key, tags: [7] });
+
+  expect([near.inGrace("key"), near.inGrace("other")]).toMatchObject([undefined, { version: 1 }]);
+});
+
+test("inGrace returns no value whose load began before the client's own write", () => {
+  const keep = near.loading("key");
+  nowMs++;
+  near.changing({ access: "write", key: "key", tags: [] });
+
+  keep(VALUE);
+
+  expect(near.inGrace("key")).toBeUndefined();
+});
+
+test("inGrace returns no entry after its expiry", () => {
+  near.loading("key")({ ...VALUE, expiresAt: 100 });
+
+  nowMs = 99;
+  expect(near.inGrace("key")).toBeDefined();
+  nowMs = 100;
+  expect(near.inGrace("key")).toBeUndefined();
+});
+
+test("inGrace returns an entry that get has found too old", () => {
+  read("key");
+  nowMs += STALE_MS;
+
+  expect([near.get("key"), near.inGrace("key")]).toMatchObject([undefined, { version: 1 }]);
 });
