@@ -20,7 +20,7 @@
 // Numbers are little-endian. Checksums are xxHash32. JSON fields and frame kinds may be added: readers skip
 // those they do not know. A change that must not be skipped needs a new format number.
 
-import { xxh32 } from "../base/hashing/xxh32.ts";
+import { type Xxh32Progress, xxh32 } from "../base/hashing/xxh32.ts";
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
 import {
@@ -34,6 +34,7 @@ import {
   writeLengths,
   writeStamp,
 } from "../core/store/packed-entry.ts";
+import type { StreamedEntry } from "../core/store/store.ts";
 
 export const FORMAT = 1;
 const MAGIC = Buffer.from("RINGHOLD\r\n\u001a\n", "latin1");
@@ -196,12 +197,34 @@ export class FrameBuffer {
   entry(entry: Entry): void {
     const { key, value } = entry;
     this.#reserve(RECORD_HEADER_BYTES + 3 * key.length + (value?.length ?? 0));
-    const keyBytes = this.#bytes.write(key, this.#at + RECORD_HEADER_BYTES, "utf8");
-    this.#entryHeader(entry, keyBytes, value?.length);
-    this.#at += keyBytes;
+    this.#entryStart(entry, value?.length);
     if (value === undefined) return;
     this.#bytes.set(value, this.#at);
     this.#at += value.length;
+  }
+
+  /** Adds an entry, and ends the frame as a piece that is not the last. Yields after each `stepBytes`. */
+  *endSlotWith(slot: Slot, entry: StreamedEntry, stepBytes: number): Generator<void, void> {
+    const { key, value } = entry;
+    this.#reserve(RECORD_HEADER_BYTES + 3 * key.length + value.length);
+    this.#entryStart(entry, value.length);
+    const payloadAt = this.#frameAt + FRAME_HEADER_BYTES;
+    this.#bytes.fill(0, payloadAt, payloadAt + SLOT_HEADER_BYTES);
+    const progress: Xxh32Progress = [];
+    for (const end = this.#at + value.length; this.#at < end; yield) {
+      const target = this.#bytes.subarray(this.#at, Math.min(end, this.#at + stepBytes));
+      value.fill(target);
+      this.#at += target.length;
+      checksum(this.#bytes, payloadAt, this.#at - payloadAt, progress);
+    }
+    this.#end(FRAME.slot | (slot << 16), progress);
+  }
+
+  /** Writes an entry up to its value. */
+  #entryStart(entry: Omit<Entry, "value">, valueBytes: number | undefined): void {
+    const keyBytes = this.#bytes.write(entry.key, this.#at + RECORD_HEADER_BYTES, "utf8");
+    this.#entryHeader(entry, keyBytes, valueBytes);
+    this.#at += keyBytes;
   }
 
   packed(entry: PackedEntry): void {
@@ -235,7 +258,7 @@ export class FrameBuffer {
   }
 
   /** Finishes the frame by writing its header. `word` packs the frame's kind, flags and hash slot number. */
-  #end(word: number): void {
+  #end(word: number, progress?: Xxh32Progress): void {
     const from = this.#frameAt;
     const length = this.#at - from - FRAME_HEADER_BYTES;
     this.#reserve(4);
@@ -243,7 +266,7 @@ export class FrameBuffer {
     const view = this.#view;
     view.setUint32(from, word, true);
     view.setUint32(from + 4, length, true);
-    view.setUint32(from + 8, checksum(this.#bytes, from + FRAME_HEADER_BYTES, length), true);
+    view.setUint32(from + 8, checksum(this.#bytes, from + FRAME_HEADER_BYTES, length, progress), true);
     view.setUint32(from + 12, checksum(this.#bytes, from, 12), true);
   }
 
@@ -374,6 +397,6 @@ export function isCount(value: unknown): value is number {
 }
 
 /** xxHash32 of a byte range. `at` must be a multiple of 4, as the offset of every frame is. */
-function checksum(bytes: Buffer, at: number, length: number): number {
-  return xxh32(new Int32Array(bytes.buffer, bytes.byteOffset + at, (length + 3) >> 2), length);
+function checksum(bytes: Buffer, at: number, length: number, progress?: Xxh32Progress): number {
+  return xxh32(new Int32Array(bytes.buffer, bytes.byteOffset + at, (length + 3) >> 2), length, progress);
 }

@@ -1,7 +1,7 @@
 // Writes a snapshot while the node keeps serving, by time slicing: after each slice the writer yields to the
 // event loop. While clients are being served it also sleeps after each slice, so that it uses only about 2 %
 // of the time and barely affects p99 latency. Its only extra memory is two 1 MiB buffers: one is filled while
-// the other is written.
+// the other is written. They grow to the size of the largest value.
 
 import type { Store } from "../core/store/store.ts";
 import { monotonicMs } from "../io/time/clock.ts";
@@ -13,7 +13,7 @@ import { StoreEncoder } from "./store-encoder.ts";
 const BUFFER_BYTES = 1024 * 1024;
 /** A buffer is written to the file at this size. That leaves 256 KiB, so the last frame usually fits too. */
 const FLUSH_BYTES = BUFFER_BYTES - 256 * 1024;
-/** How long the snapshot writer runs before it yields to the event loop. A large value can take longer. */
+/** How long the snapshot writer runs before it yields to the event loop. */
 const SLICE_MS = 0.2;
 /** The snapshot writer's sleep between bursts of work while the node serves clients. */
 const SLEEP_MS = 10;
@@ -48,16 +48,20 @@ export async function writeSnapshot(
   const frames = new FrameBuffer(BUFFER_BYTES);
   const walk = new StoreEncoder(store, frames);
   const output = new Output(handle);
+  const isFull = (): boolean => frames.length >= FLUSH_BYTES && walk.state === "ready";
   const beganMs = monotonicMs();
   await output.write(preamble());
   frames.json(FRAME.head, head);
   while (!walk.isDone) {
     signal?.throwIfAborted();
     const untilMs = monotonicMs() + SLICE_MS;
-    while (!walk.isDone && frames.length < FLUSH_BYTES && monotonicMs() < untilMs) walk.step();
-    if (frames.length >= FLUSH_BYTES) await output.write(frames.take());
+    do walk.step();
+    while (!walk.isDone && !isFull() && walk.state !== "waiting" && monotonicMs() < untilMs);
+    if (isFull()) await output.write(frames.take());
     const isBehind = monotonicMs() - beganMs > walk.share * TARGET_DURATION_MS;
-    await (shouldThrottle() ? sleep(isBehind ? SLEEP_MS_MIN : SLEEP_MS) : nextTurn());
+    await (shouldThrottle() || walk.state === "waiting"
+      ? sleep(isBehind ? SLEEP_MS_MIN : SLEEP_MS)
+      : nextTurn());
   }
   const rulesAt = output.bytes + frames.length;
   for (const rules of walk.rules()) frames.json(FRAME.rules, rules);

@@ -9,22 +9,30 @@ const PRIME_4 = 0x27d4eb2f;
 const PRIME_5 = 0x165667b1;
 const STRIPE_WORDS = 4;
 
-/** Unsigned xxHash32 (seed 0) of the first `length` bytes of little-endian `words`. No allocation. */
-export function xxh32(words: Int32Array, length: number): number {
+/** The four lanes and the word index at which a call has stopped. It is empty before the first call. */
+export type Xxh32Progress = number[];
+
+/**
+ * Unsigned xxHash32 (seed 0) of the first `length` bytes of little-endian `words`. No allocation.
+ *
+ * @param progress Lets calls with growing lengths each hash only the new bytes.
+ */
+export function xxh32(words: Int32Array, length: number, progress?: Xxh32Progress): number {
   const wholeWords = length >> 2;
   let hash = PRIME_5;
   let index = 0;
   if (wholeWords >= STRIPE_WORDS) {
-    let a = (PRIME_1 + PRIME_2) | 0;
-    let b = PRIME_2;
-    let c = 0;
-    let d = -PRIME_1 | 0;
-    for (; index + STRIPE_WORDS <= wholeWords; index += STRIPE_WORDS) {
+    let a = progress?.[0] ?? (PRIME_1 + PRIME_2) | 0;
+    let b = progress?.[1] ?? PRIME_2;
+    let c = progress?.[2] ?? 0;
+    let d = progress?.[3] ?? -PRIME_1 | 0;
+    for (index = progress?.[4] ?? 0; index + STRIPE_WORDS <= wholeWords; index += STRIPE_WORDS) {
       a = round(a, words[index]!);
       b = round(b, words[index + 1]!);
       c = round(c, words[index + 2]!);
       d = round(d, words[index + 3]!);
     }
+    progress?.splice(0, 5, a, b, c, d, index);
     hash = (rotate(a, 1) + rotate(b, 7) + rotate(c, 12) + rotate(d, 18)) | 0;
   }
   hash = (hash + length) | 0;

@@ -10,6 +10,7 @@
 import { asciiText } from "../../base/text/utf8.ts";
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
+  COLLECTION_BYTES_DEFAULT,
   type CollectionKind,
   collectionKindOf,
   compareBytes,
@@ -19,13 +20,14 @@ import {
   type MemberRecord,
   memberHash,
   NO_PAYLOAD,
+  packHeader,
   RecordReader,
   recordBytes,
-  withHeader,
   writeRecord,
 } from "./collection-format.ts";
 import { MemberIndex } from "./member-index.ts";
 import { grown, RankList } from "./rank-list.ts";
+import { bytesOfSource, RecordSource, type ValueSource } from "./value-source.ts";
 
 /** The kinds of change. Patches use these numbers (`collection-patch.ts`). */
 export const STEP = { remove: 0, insert: 1, replace: 2 } as const;
@@ -34,8 +36,15 @@ export const STEP = { remove: 0, insert: 1, replace: 2 } as const;
 const SEARCHES_MAX = 8;
 /** They end earlier at this many members in all, because one batch of edits may make all of them. */
 const SEARCHED_MEMBERS_MAX = 1_048_576;
+/**
+ * From this size on, a buffer is allocated for the largest collection, because growing it would stall the
+ * node. The system commits only the pages that are written.
+ */
+const RESERVING_BYTES_MIN = 16 * 1024 * 1024;
 /** `textOf` converts a long member to a string in chunks of this many bytes. */
 const TEXT_CHUNK_BYTES = 4_096;
+/** See {@link Collection.isSparse}. */
+const SPARSE_FACTOR = 1.5;
 /** The memory of a record's offset, rank and index entry, with the arrays' spare room. */
 const BYTES_PER_ID = 24;
 /** The numbers that the journal has for a change: its step, the rank, the ID, and the old and new offsets. */
@@ -90,15 +99,21 @@ export class Collection {
   /**
    * Decodes a stored value, whose metadata header must have been removed. Never modifies the value's bytes.
    * Returns `undefined` if the value is not a valid collection.
+   *
+   * @param spareBytes How many bytes after the value it may use for new members, instead of making a copy.
    */
-  static open(content: Pick<Content, "format" | "value">): Collection | undefined {
+  static open(content: Pick<Content, "format" | "value">, spareBytes = 0): Collection | undefined {
     const kind = collectionKindOf(content);
     if (kind === undefined) return undefined;
     const reader = new RecordReader(content.value!); // a collection has a value
     const starts = reader.validStarts(kind);
     const collection = starts && new Collection(kind, reader, starts);
     // The header is longer if a field expires, and only then.
-    return collection?.byteLength === reader.bytes.length ? collection : undefined;
+    const { buffer, byteOffset, length } = reader.bytes;
+    if (collection?.byteLength !== length) return undefined;
+    if (spareBytes > 0)
+      collection.#reader = new RecordReader(new Uint8Array(buffer, byteOffset, length + spareBytes));
+    return collection;
   }
 
   get size(): number {
@@ -112,12 +127,15 @@ export class Collection {
 
   /** An estimate of the memory that this object holds. */
   get memoryBytes(): number {
-    return this.#reader.bytes.buffer.byteLength + BYTES_PER_ID * this.#idCount;
+    return (
+      Math.min(this.#reader.bytes.buffer.byteLength, this.#usedBytes + RESERVING_BYTES_MIN / 4) +
+      BYTES_PER_ID * this.#idCount
+    );
   }
 
   /** Whether so much memory belongs to removed records that decoding the collection anew pays off. */
   get isSparse(): boolean {
-    return this.#usedBytes > 1.5 * this.byteLength;
+    return this.#usedBytes > SPARSE_FACTOR * this.byteLength;
   }
 
   get header(): Header {
@@ -270,45 +288,35 @@ export class Collection {
     }
   }
 
-  /**
-   * Returns the value to store. An empty collection has none: removing the last member deletes the key.
-   * @param offset How many bytes to leave free before it.
-   */
-  encode(offset = 0): Pick<Content, "format" | "value"> {
-    const value = this.size === 0 ? undefined : this.#pack(this.header, (rank) => rank, offset);
+  /** Returns the value to store. An empty collection has none: removing the last member deletes the key. */
+  encode(): Pick<Content, "format" | "value"> {
+    const value = this.size === 0 ? undefined : bytesOfSource(this.source(packHeader(this.header)));
     return { format: VALUE_FORMAT.msgpack, value };
+  }
+
+  /** The outline and then the members. Later changes do not affect it, except a rollback of earlier ones. */
+  source(outline: Uint8Array): ValueSource {
+    const starts = new Uint32Array(this.size);
+    for (let rank = 0; rank < starts.length; rank++) starts[rank] = this.#startOf(rank);
+    return new RecordSource(outline, outline.length + this.#recordBytes, { reader: this.#reader, starts });
   }
 
   /** Encodes only the members at these ranks, which must ascend. */
   encodeRanks(ranks: readonly number[]): Uint8Array {
     let layout: number = LAYOUTS.plain;
     let bytes = 0;
+    const reader = this.#reader;
+    const starts = new Uint32Array(ranks.length);
+    let count = 0;
     for (const rank of ranks) {
       const start = this.#startOf(rank);
-      bytes += this.#reader.end(start) - start;
+      starts[count++] = start;
+      bytes += reader.end(start) - start;
       if (this.expiresAt(rank) !== 0) layout = LAYOUTS.expiring;
     }
     const byteLength = headerBytes(layout) + bytes;
-    return this.#pack(
-      { kind: this.kind, layout, count: ranks.length, byteLength, emptyAt: 0 },
-      (index) => ranks[index]!,
-    );
-  }
-
-  #pack(header: Header, rankAt: (index: number) => number, offset = 0): Uint8Array {
-    const reader = this.#reader;
-    const bytes = new Uint8Array(offset + header.byteLength);
-    let at = offset + headerBytes(header.layout);
-    // Records that are adjacent in the buffer are copied together.
-    for (let index = 0; index < header.count; ) {
-      const from = this.#startOf(rankAt(index));
-      let to = from;
-      for (; index < header.count && this.#startOf(rankAt(index)) === to; index++) to = reader.end(to);
-      bytes.set(reader.bytes.subarray(from, to), at);
-      at += to - from;
-    }
-    withHeader(bytes.subarray(offset), header);
-    return bytes;
+    const header = packHeader({ kind: this.kind, layout, count, byteLength, emptyAt: 0 });
+    return bytesOfSource(new RecordSource(header, byteLength, { reader, starts }));
   }
 
   #startOf(rank: number): number {
@@ -397,13 +405,19 @@ export class Collection {
     const start = this.#usedBytes;
     const end = start + recordBytes(record);
     if (end > this.#reader.bytes.length) {
-      const bytes = new Uint8Array(end + Math.ceil(end / 4) + 64);
+      const bytes = new Uint8Array(capacityFor(end, end / 4 + 64));
       bytes.set(this.#reader.bytes.subarray(0, start));
       this.#reader = new RecordReader(bytes);
     }
     this.#usedBytes = writeRecord(this.#reader.bytes, start, record);
     return start;
   }
+}
+
+/** The size of a buffer for records of `bytes`, with at least `spareBytes` of room. */
+export function capacityFor(bytes: number, spareBytes: number): number {
+  const reserved = bytes < RESERVING_BYTES_MIN ? 0 : SPARSE_FACTOR * COLLECTION_BYTES_DEFAULT;
+  return Math.max(reserved, Math.ceil(bytes + spareBytes));
 }
 
 /** A member's bytes as Latin-1 text, for use as the key of a Map. */

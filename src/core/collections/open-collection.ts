@@ -3,8 +3,9 @@
 import { VALUE_FORMAT } from "../messages/values.ts";
 import { withMetadataOf } from "../shared/entry-metadata.ts";
 import type { Collection } from "./collection.ts";
-import { headerBytes, viewOf, withHeader } from "./collection-format.ts";
+import { packHeader, viewOf } from "./collection-format.ts";
 import { packSelected, parseSelection } from "./selection.ts";
+import { bytesOfSource, type ValueSource } from "./value-source.ts";
 
 export interface OpenCollection {
   /** A value that stands for the collection, such as its outline. It begins with the entry metadata. */
@@ -14,18 +15,21 @@ export interface OpenCollection {
 
 /** The collection's current value; `undefined` if it is empty. */
 export function wholeValueOf(open: OpenCollection): Uint8Array | undefined {
-  // `behindMetadata` would copy all members once more.
+  return open.collection.size === 0 ? undefined : bytesOfSource(sourceOf(open));
+}
+
+/** The collection's current value, yet to be encoded. */
+export function sourceOf(open: OpenCollection): ValueSource {
   const outline = outlineOf(open);
-  const { value } = open.collection.encode(outline.length - headerBytes(open.collection.header.layout));
-  value?.set(outline);
-  if (value !== undefined) viewOf(value).setUint32(1, value.length - 6);
-  return value;
+  const source = open.collection.source(outline);
+  // The entry metadata begins with the length of the whole value.
+  viewOf(outline).setUint32(1, source.length - 6);
+  return source;
 }
 
 /** The collection's current outline: its entry metadata and its header. */
 export function outlineOf(open: OpenCollection): Uint8Array {
-  const { header } = open.collection;
-  return behindMetadata(open, withHeader(new Uint8Array(headerBytes(header.layout)), header));
+  return behindMetadata(open, packHeader(open.collection.header));
 }
 
 /** The selected part of the collection, behind its entry metadata. */

@@ -16,6 +16,7 @@ import {
   writeLengths,
   writeStamp,
 } from "./packed-entry.ts";
+import type { StreamedEntry } from "./store.ts";
 
 /** A writer allocates buffers up to this size itself. Frames with more records hand theirs back. */
 const OWN_BYTES_MAX = 64 * 1024;
@@ -45,11 +46,13 @@ export class RecordWriter {
     copyValue(entry, this.#view, at + entry.keyBytes);
   }
 
-  entry(slot: Slot, entry: Entry): void {
-    const keyBytes = utf8Length(entry.key);
-    const at = this.#header(slot, entry, keyBytes, entry.value?.length);
-    writeUtf8(this.#bytes, at, entry.key);
-    if (entry.value !== undefined) this.#bytes.set(entry.value, at + keyBytes);
+  entry(slot: Slot, entry: Entry | StreamedEntry): void {
+    const { key, value } = entry;
+    const keyBytes = utf8Length(key);
+    const at = this.#header(slot, entry, keyBytes, value?.length);
+    writeUtf8(this.#bytes, at, key);
+    if (value instanceof Uint8Array) this.#bytes.set(value, at + keyBytes);
+    else value?.fill(this.#bytes.subarray(at + keyBytes, this.length));
   }
 
   /** Makes room for a record and writes its header. Returns the offset of its key. */

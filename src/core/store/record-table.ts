@@ -16,6 +16,7 @@ import {
   mayBeCollection,
   NO_PAYLOAD,
 } from "../collections/collection-format.ts";
+import { sourceOfBytes, type ValueSource } from "../collections/value-source.ts";
 import type { Entry } from "../messages/values.ts";
 import { METADATA_FIELDS_BYTES, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { DatabaseCounts } from "./database-counts.ts";
@@ -110,6 +111,8 @@ export interface Put {
   readonly patch?: Uint8Array | undefined;
   /** Whether the record takes over the chunks of `replaced`. The entry's value is then only their head. */
   readonly keepsChunks?: boolean;
+  /** The bytes of a large collection. The entry's value is then its outline. */
+  readonly source?: ValueSource | undefined;
 }
 
 /** Finds, reads, stores, moves and removes records by reference. */
@@ -280,7 +283,7 @@ export class RecordTable {
     if ((flags & TOMBSTONE) !== 0) return readEntry(words, at, key, undefined);
     const value =
       (flags & LARGE) !== 0
-        ? this.#assemble(words, at)
+        ? this.#assemble(words, at, this.lender.room(valueLengthAt(words, at)))
         : this.lender.copy(words, valueAt(words, at), inlineBytesAt(words, at));
     return readEntry(words, at, key, value);
   }
@@ -361,8 +364,14 @@ export class RecordTable {
     return { ...tombstoneOf(entry), format: 0 };
   }
 
-  #assemble(words: Int32Array, at: number): Uint8Array {
-    const value = this.lender.room(valueLengthAt(words, at));
+  /** Copies the stored bytes of a value, as {@link entryOf} does, into a target of their size. */
+  copyValue(ref: number, target: Uint8Array): void {
+    const [words, at] = [this.log.wordsOf(ref), this.log.wordOf(ref)];
+    if ((words[at]! & LARGE) !== 0) this.#assemble(words, at, target);
+    else target.set(this.valuePrefixOf(ref).value!); // it is no tombstone
+  }
+
+  #assemble(words: Int32Array, at: number, value: Uint8Array): Uint8Array {
     const first = chunkReferencesAt(words, at);
     const count = chunkCountAt(words, at);
     let offset = 0;
@@ -414,12 +423,14 @@ export class RecordTable {
    * make room: see {@link bytesFor}, {@link segmentsFor} and {@link SlotIndex.hasRoom}. Returns its address.
    */
   put(put: Put): number {
-    const { slot, hash, key, entry, replaced, patch } = put;
+    const { slot, hash, key, entry, replaced, patch, source } = put;
     const { value } = entry;
     const appended =
       put.keepsChunks === true ? this.#chunksOf(replaced) : patch && this.#appendPatch(put, patch);
-    const isLarge = appended !== undefined || (value !== undefined && this.isLarge(value.length));
-    const chunks = appended?.chunks ?? (isLarge ? this.#putChunks(put, value!, []) : NO_CHUNKS);
+    const valueBytes = source?.length ?? value?.length;
+    const isLarge = appended !== undefined || this.isLarge(valueBytes ?? 0);
+    const chunks =
+      appended?.chunks ?? (isLarge ? this.#putChunks(put, source ?? sourceOfBytes(value!), []) : NO_CHUNKS);
     const inline = isLarge ? appended?.inline : value;
     const place = {
       slot,
@@ -429,7 +440,7 @@ export class RecordTable {
       uses: put.uses,
       dueMs: put.dueMs,
       inlineBytes: inline?.length ?? 0,
-      valueBytes: appended?.storedBytes ?? value?.length,
+      valueBytes: appended?.storedBytes ?? valueBytes,
       chunkCount: chunks.length,
     };
     const size = entrySize(entry, place);
@@ -498,7 +509,11 @@ export class RecordTable {
     const inline = new Uint8Array(LENGTHS_BYTES + outline.length);
     new Int32Array(inline.buffer, 0, 2).set([baseBytes, isIntent ? patch.length : 0]);
     inline.set(outline, LENGTHS_BYTES);
-    return { chunks: this.#putChunks(put, tail, chunks), inline, storedBytes: storedBytes + patch.length };
+    return {
+      chunks: this.#putChunks(put, sourceOfBytes(tail), chunks),
+      inline,
+      storedBytes: storedBytes + patch.length,
+    };
   }
 
   /** Stores a new key's unchunked value in the main queue, as {@link put} does. Returns its address. */
@@ -577,7 +592,7 @@ export class RecordTable {
   }
 
   /** Stores the bytes as chunks that follow those in `refs`, and adds their references to it. */
-  #putChunks({ slot, hash, queue }: Put, value: Uint8Array, refs: number[]): number[] {
+  #putChunks({ slot, hash, queue }: Put, value: ValueSource, refs: number[]): number[] {
     const generation = this.ledger.generation(slot);
     for (let offset = 0; offset < value.length; ) {
       // The first chunk fills the free space of the current segment, unless that space is too small.
@@ -589,7 +604,7 @@ export class RecordTable {
       const at = this.log.wordOf(ref);
       const chunk = { slot, hash, generation, number: refs.length, length };
       writeChunkHeader(this.log.wordsOf(ref), at, chunk);
-      this.log.bytesOf(ref).set(value.subarray(offset, offset + length), at * 4 + CHUNK_HEADER_BYTES);
+      value.fill(this.#bytesOfChunk(ref));
       refs.push(ref);
       offset += length;
     }

@@ -18,8 +18,9 @@ import type { Hashes } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
 import { compareBytes, headerOf, NO_PAYLOAD } from "../collections/collection-format.ts";
-import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
+import { type OpenCollection, sourceOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
+import { bytesOfSource, type ValueSource } from "../collections/value-source.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import { isClearedBy, isForgettingVersion } from "../shared/cleared-entries.ts";
@@ -107,6 +108,7 @@ import {
   type StoreListener,
   type StoreStats,
   type StoreWatch,
+  type StreamedEntry,
   type TombstoneCause,
   type WalkPosition,
 } from "./store.ts";
@@ -149,6 +151,8 @@ interface Arrival {
   readonly entry: Entry;
   /** The address of the key's current record; 0 for none. */
   readonly held: number;
+  /** The bytes of a large collection. The entry's value is then its outline. */
+  readonly source?: ValueSource;
 }
 
 /** The {@link Store} that nodes use: off-heap, log-structured, with S3-FIFO eviction. */
@@ -285,6 +289,11 @@ export class SegmentStore implements Store {
   openCollection(slot: Slot, key: string): OpenCollection | undefined {
     const ref = this.#find(slot, key);
     return ref === 0 ? undefined : this.#collections.open(ref, key);
+  }
+
+  stream(slot: Slot, key: string): StreamedEntry | undefined {
+    const ref = this.#find(slot, key);
+    return ref === 0 ? undefined : this.#collections.stream(ref, key);
   }
 
   changesSince(slot: Slot, key: string, held: HeldVersion): Changes | "later" | undefined {
@@ -682,19 +691,19 @@ export class SegmentStore implements Store {
     return this.cutoffOf(entry, this.clearedVersion(slot)) > 0;
   }
 
-  #storeValue({ slot, hash, entry, held }: Arrival, options?: MergeOptions): MergeResult {
+  #storeValue({ slot, hash, entry, held, source }: Arrival, options?: MergeOptions): MergeResult {
     const isCold = options?.cold === true;
     const killed = this.#log.killed;
     const key = this.#key;
     const dueMs = entry.expiresAt;
-    const valueBytes = entry.value?.length ?? 0;
+    const valueBytes = (source ?? entry.value)?.length ?? 0;
     if (this.#table.bytesFor(entry, { keyBytes: key.length, valueBytes, dueMs }) > this.#memory.entryBytesMax)
       return FULL;
     const place = this.#unevictablePlaceOf(entry);
     const hasRoom =
       place === undefined && !this.#holdsUnevictable(held)
         ? this.#memory.makeRoom(valueBytes)
-        : this.#makeBudgetedRoom(entry, held, options?.isRestored === true);
+        : this.#makeBudgetedRoom({ entry, held, valueBytes }, options?.isRestored === true);
     if (!hasRoom || !this.#table.index.hasRoom(slot, hash)) return FULL;
     // Freeing memory may have moved or evicted the key's current record. If so, look it up again.
     const replaced = this.#log.killed === killed ? held : this.#table.find(slot, hash, key);
@@ -703,7 +712,7 @@ export class SegmentStore implements Store {
       place?.queue === TRANSACTIONS
         ? this.#intentPlaceOf(arrival, isCold)
         : (place ?? this.#placeOf(arrival, isCold));
-    this.#table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
+    this.#table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced, source });
     if (uses === 0) this.#reclaimer.order.arrived(queue, key.length + valueBytes);
     if (isCold && options?.isCounted !== true && (queue === MAIN || queue === LAST_MAIN) && uses === 0)
       this.#listener.idle(slot, hash);
@@ -717,8 +726,10 @@ export class SegmentStore implements Store {
   }
 
   /** Makes room for a value that is unevictable or replaces such a one, by `unevictable-budget.ts`. */
-  #makeBudgetedRoom(entry: Entry, held: number, isRestored: boolean): boolean {
-    const valueBytes = entry.value?.length ?? 0;
+  #makeBudgetedRoom(
+    { entry, held, valueBytes }: Pick<Arrival, "entry" | "held"> & { readonly valueBytes: number },
+    isRestored: boolean,
+  ): boolean {
     const isUpdate = this.#holdsUnevictable(held);
     const growth = valueBytes + (isUpdate ? -this.#table.lengthsOf(held).storedBytes : this.#key.length);
     const kind = isRestored || growth <= 0 ? "owed" : storedKindOf(entry, isUpdate);
@@ -791,8 +802,11 @@ export class SegmentStore implements Store {
       const dueMs = entry.expiresAt;
       this.#table.put({ slot, hash, key, entry, queue, uses, dueMs, replaced, patch: patch.bytes });
     } else {
-      const whole = { ...entry, value: wholeValueOf(open) };
-      if (this.#storeValue({ slot, hash, entry: whole, held: replaced }) === FULL) return FULL;
+      const source = sourceOf(open);
+      const whole = this.#table.isLarge(source.length)
+        ? { entry, source }
+        : { entry: { ...entry, value: bytesOfSource(source) } };
+      if (this.#storeValue({ slot, hash, ...whole, held: replaced }) === FULL) return FULL;
     }
     this.#collections.keep(entry.key, entry, open);
     return STORED;

@@ -125,8 +125,14 @@ export class SlotListing {
   }
 
   #pass(ref: number, taker: EntrySink): void {
-    if (this.#table.showPacked(ref, this.#packed)) taker.packed(this.#packed);
-    else taker.entry(this.#collections.entryOf(ref, this.#table.keyOf(ref)));
+    if (this.#table.showPacked(ref, this.#packed)) {
+      taker.packed(this.#packed);
+      return;
+    }
+    const key = this.#table.keyOf(ref);
+    const streamed = taker.streamed && this.#collections.stream(ref, key);
+    if (streamed === undefined) taker.entry(this.#collections.entryOf(ref, key));
+    else taker.streamed?.(streamed);
   }
 
   #invalidated(ref: number): Entry {

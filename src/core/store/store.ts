@@ -21,6 +21,7 @@
 
 import type { Slot } from "../../base/ids.ts";
 import type { OpenCollection } from "../collections/open-collection.ts";
+import type { ValueSource } from "../collections/value-source.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { EntryVersion } from "./entry.ts";
@@ -254,7 +255,12 @@ export interface EntrySink {
   packed(entry: PackedEntry): void;
   /** Receives an entry that has no zero-copy view: a value split into chunks, or a transaction's entry. */
   entry(entry: Entry): void;
+  /** If present, receives the entries that {@link Store.stream} offers. */
+  streamed?(streamed: StreamedEntry): void;
 }
+
+/** An entry whose value is yet to be encoded. */
+export type StreamedEntry = Omit<Entry, "value"> & { readonly value: ValueSource };
 
 export interface Store {
   readonly eviction: EvictionPolicy;
@@ -267,6 +273,8 @@ export interface Store {
   peek(slot: Slot, key: string, select?: Uint8Array): Entry | undefined;
   /** The key's decoded collection, unless it is small. The caller must undo any change to it at once. */
   openCollection(slot: Slot, key: string): OpenCollection | undefined;
+  /** Like {@link Store.peek}, if the key has a collection to encode. Later writes do not affect the result. */
+  stream(slot: Slot, key: string): StreamedEntry | undefined;
   /**
    * For a replica that holds `held`: the outline of a large collection, and the delta that leads to it
    * (`patch-history.ts`). `undefined` if it needs the whole value; `later` if a transaction holds the key.
@@ -274,7 +282,6 @@ export interface Store {
   changesSince(slot: Slot, key: string, held: HeldVersion): Changes | "later" | undefined;
   /** Like {@link Store.peek}, without the value. */
   head(slot: Slot, key: string): EntryHead | undefined;
-
   /** Whether the key's value is so large that a write intent over it can be stored in place. */
   isChunked(slot: Slot, key: string): boolean;
   /** Why and when the key became a tombstone; `undefined` if it is none. */

@@ -8,16 +8,22 @@
 // one more patch. Meanwhile the decoded copy is the old value.
 
 import { assert } from "../../base/assert.ts";
-import { Collection } from "../collections/collection.ts";
+import { Collection, capacityFor } from "../collections/collection.ts";
 import { compareBytes, headerBytes, headerOf, NO_PAYLOAD } from "../collections/collection-format.ts";
 import { applyPatch } from "../collections/collection-patch.ts";
-import { type OpenCollection, outlineOf, selectedOf, wholeValueOf } from "../collections/open-collection.ts";
+import {
+  type OpenCollection,
+  outlineOf,
+  selectedOf,
+  sourceOf,
+  wholeValueOf,
+} from "../collections/open-collection.ts";
 import { WHOLE_BYTES_MAX, WHOLE_IF_SMALL } from "../collections/selection.ts";
 import type { Entry } from "../messages/values.ts";
 import { bareValue, hasLongHeader, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { type EntryVersion, isPrepared, isSameVersion } from "./entry.ts";
 import type { RecordTable } from "./record-table.ts";
-import type { Patch } from "./store.ts";
+import type { Patch, StreamedEntry } from "./store.ts";
 import { selectsHead, valueHeadOf } from "./value-head.ts";
 import { isPartialIntent, outcomeBetween, readPrepared, repacked, settledEntry } from "./write-intents.ts";
 
@@ -31,6 +37,8 @@ const OBJECT_BYTES = 4_096;
 const IDLE_MS = 60_000;
 /** Indexing this many members takes a few milliseconds. */
 const INDEXED_PER_SWEEP = 16_384;
+/** The room for new members after decoding. Without it, the first one would have all others copied. */
+const SPARE_SHARE = 1 / 16;
 /** How many times its own size a collection may take in the log. */
 const GROWTH_MAX = 1.25;
 
@@ -63,9 +71,17 @@ export class StoredCollections {
     const part = select && this.#select(ref, key, select);
     if (part !== undefined) return table.entryWith(ref, key, part);
     if (!table.isPatched(ref)) return table.entryOf(ref, key);
-    const open = this.#cached(ref, key) ?? this.#decode(ref, key);
+    const open = this.#cached(ref, key) ?? this.#decode(ref);
     assert(open !== undefined, "a valid collection before its patches");
     return table.entryWith(ref, key, wholeValueOf(open));
+  }
+
+  /** See `Store.stream`. */
+  stream(ref: number, key: string): StreamedEntry | undefined {
+    const table = this.#table;
+    if (table.isIntent(ref)) return undefined;
+    const open = this.#cached(ref, key) ?? (table.isPatched(ref) ? this.#decode(ref) : undefined);
+    return open && { ...table.entryWith(ref, key, open.placeholder), value: sourceOf(open) };
   }
 
   /**
@@ -134,7 +150,7 @@ export class StoredCollections {
   }
 
   #opened(ref: number, key: string): OpenCollection | undefined {
-    const open = this.#cached(ref, key) ?? this.#decode(ref, key);
+    const open = this.#cached(ref, key) ?? this.#decode(ref);
     if (open !== undefined) this.keep(key, this.#table.versionOf(ref), open);
     return open;
   }
@@ -147,7 +163,7 @@ export class StoredCollections {
     const { key, value: outline } = entry;
     if (ref === 0 || outline === undefined || !isSameVersion(this.#table.versionOf(ref), base))
       return undefined;
-    const open = this.#cached(ref, key) ?? this.#decode(ref, key);
+    const open = this.#cached(ref, key) ?? this.#decode(ref);
     this.forget(key);
     if (open === undefined || headerOf(entry) === undefined || !applyPatch(open.collection, bytes))
       return undefined;
@@ -235,17 +251,19 @@ export class StoredCollections {
     return isSameVersion(known, this.#table.versionOf(ref)) ? known : undefined;
   }
 
-  #decode(ref: number, key: string): OpenCollection | undefined {
-    const entry = this.#table.entryOf(ref, key);
-    const { format, value: stored } = entry;
-    const { baseBytes, storedBytes, intentBytes } = this.#table.lengthsOf(ref);
-    if (stored === undefined || (isPrepared(entry) && intentBytes === 0)) return undefined;
-    // A small value shares its buffer with others, which the cache must not keep alive.
-    const value =
-      stored.buffer.byteLength > stored.length ? stored.slice(0, baseBytes) : stored.subarray(0, baseBytes);
-    const collection = Collection.open(bareValue({ format, value }));
+  #decode(ref: number): OpenCollection | undefined {
+    const table = this.#table;
+    if (table.isTombstone(ref)) return undefined;
+    const { baseBytes, storedBytes, intentBytes } = table.lengthsOf(ref);
+    if (table.isIntent(ref) && intentBytes === 0) return undefined;
+    const stored = new Uint8Array(capacityFor(storedBytes + intentBytes, storedBytes * SPARE_SHARE));
+    table.copyValue(ref, stored.subarray(0, storedBytes + intentBytes));
+    // New members overwrite the patches.
+    const [value, patches] = [stored.subarray(0, baseBytes), stored.slice(baseBytes, storedBytes)];
+    const { format } = table.valuePrefixOf(ref);
+    const collection = Collection.open(bareValue({ format, value }), stored.length - baseBytes);
     if (collection === undefined) return undefined;
-    assert(applyPatch(collection, stored.subarray(baseBytes, storedBytes)), "stored patches to be valid");
+    assert(applyPatch(collection, patches), "stored patches to be valid");
     return { placeholder: outlineOf({ placeholder: value, collection }), collection };
   }
 }

@@ -10,8 +10,8 @@
 //
 // A *partial* intent has only parts of its values, since protocol 3. Over a large value, an intent is
 // replicated and stored *in place*: the old value stays where it is, and the intent has only its head or
-// outline, and for a changed collection a patch. The store gives the whole intent to whoever reads the whole
-// entry, so snapshots, copies and hints never contain a partial one.
+// outline, and for a changed collection a patch. A read of the whole entry returns the whole intent, so
+// snapshots, copies and hints never contain a partial one.
 
 import { codeUnitAt } from "../../base/text/code-units.ts";
 import { asciiText } from "../../base/text/utf8.ts";

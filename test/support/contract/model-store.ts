@@ -29,6 +29,7 @@ export type BasicStore = Omit<
   Store,
   | "forgottenVersion"
   | "changesSince"
+  | "stream"
   | "openCollection"
   | "isChunked"
   | "giveBack"
