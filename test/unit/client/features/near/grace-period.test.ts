@@ -78,7 +78,7 @@ test("a read replaces a loaded value of a higher version, which get never return
 });
 
 test.each([
-  ["write", "key"],
+  ["overwrite", "key"],
   ["clear", "k"],
   ["invalidate", ""],
 ] as const)("inGrace returns no entry once the client has begun to %s it", (access, key) => {
@@ -98,7 +98,7 @@ test.each([
 test("inGrace returns no value whose load began before the client's own write", () => {
   const keep = near.loading("key");
   nowMs++;
-  near.changing({ access: "write", key: "key", tags: [] });
+  near.changing({ access: "overwrite", key: "key", tags: [] });
 
   keep(VALUE);
 
