@@ -58,6 +58,13 @@ export function ringParameters(replicas: number): RingParameters {
 /** The most members in a ring. With more, each owns under 16 slots, too few to balance them evenly. */
 export const RING_MEMBERS_MAX = 1024;
 
+/** A ring's lists beside those of the ring with that ID. */
+interface Pairing {
+  readonly id: RingId;
+  readonly pairs: ListPairs;
+  keepsQuorums?: boolean;
+}
+
 /** An immutable table of the replicas of every slot. */
 export class Ring {
   readonly id: RingId;
@@ -82,7 +89,7 @@ export class Ring {
   readonly #ownedSlots = new Map<MemberId, readonly Slot[]>();
   #replicaCounts: Uint32Array | undefined;
   #lastPlaces: { readonly id: MemberId; readonly places: Uint16Array } | undefined;
-  #lastPaired: { readonly id: RingId; readonly pairs: ListPairs } | undefined;
+  #lastPaired: Pairing | undefined;
 
   /**
    * Builds the ring of these members, given in any order. Costs a few milliseconds.
@@ -120,7 +127,7 @@ export class Ring {
     const build = (end: readonly RingMember[]) => Ring.build(end, parameters, hashes, known);
     this.ends = ends && { first: build(ends.first), last: build(ends.last) };
     const { owners, distinct, indexes } = this.ends
-      ? computeSteppedLists(this.ends.first.#pairedWith(this.ends.last), this)
+      ? computeSteppedLists(this.ends.first.#pairedWith(this.ends.last).pairs, this)
       : this.#place(hashes);
     this.#ownedCounts = new Uint32Array(members.length);
     for (const { list, slots } of distinct) this.#ownedCounts[this.#indexes.get(list[0]!)!]! += slots;
@@ -186,19 +193,21 @@ export class Ring {
 
   /** Whether a majority of each slot's replicas in `next` are its replicas already. */
   keepsQuorumsIn(next: Ring): boolean {
-    return this.#pairedWith(next).distinct.every(
+    const paired = this.#pairedWith(next);
+    paired.keepsQuorums ??= paired.pairs.distinct.every(
       ({ before, after }) => 2 * after.filter((id) => before.includes(id)).length > after.length,
     );
+    return paired.keepsQuorums;
   }
 
-  #pairedWith(next: Ring): ListPairs {
+  #pairedWith(next: Ring): Pairing {
     const listsOf = (ring: Ring): PreferenceLists => ({
       distinct: ring.distinctLists,
       indexes: ring.#listIndexes,
     });
     if (this.#lastPaired?.id !== next.id)
       this.#lastPaired = { id: next.id, pairs: pairLists(listsOf(this), listsOf(next)) };
-    return this.#lastPaired.pairs;
+    return this.#lastPaired;
   }
 
   /** The number of slots that `id` owns; 0 for non-members. */
