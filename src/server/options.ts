@@ -15,6 +15,7 @@ import { parseJoinUrl } from "../base/connection/cluster-url.ts";
 import { CacheError, invalidOption } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
 import { isRecord } from "../base/is-record.ts";
+import { NODE_OPTIONS } from "../base/node-option-table.ts";
 import { nearestName } from "../base/text/did-you-mean.ts";
 import { shortenName } from "../base/text/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../base/text/units.ts";
@@ -34,7 +35,6 @@ import type { SegmentStoreOptions } from "../core/store/segment-store-options.ts
 import { EVICTION_POLICIES, type EvictionPolicy } from "../core/store/store.ts";
 import { isPem } from "../io/security/pem.ts";
 import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";
-import { NODE_OPTIONS } from "./option-names.ts";
 import { resolveSecret, type Secret } from "./security/secret.ts";
 import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.ts";
 
@@ -264,7 +264,7 @@ export function resolveNodeOptions(
   defaultName: (listen: Address, advertise: Address | undefined) => string,
 ): ResolvedNodeOptions {
   if (!isRecord(input as unknown)) throw invalidOption("options", "an object", input);
-  checkNames("", input, Object.keys(NODE_OPTIONS satisfies Record<keyof NodeOptions, 0>));
+  checkNames("", input, Object.keys(NODE_OPTIONS satisfies Record<keyof NodeOptions, object>));
   const text = (name: "name" | "zone" | "cluster", fallback: string): string =>
     checkType(name, input[name] ?? fallback, "string", "a text");
   const listen = address("listen", input.listen ?? `127.0.0.1:${DEFAULT_PORT}`);
