@@ -6,10 +6,10 @@
 //
 // Run with `npm run bench -- codec`.
 
-import { cpus } from "node:os";
 import { Packr, Unpackr } from "msgpackr";
 import { Bench } from "tinybench";
 import { Prng } from "../src/base/hashing/prng.ts";
+import { describeEnvironment } from "../src/benchmarks/environment.ts";
 import type { Message } from "../src/core/messages/message.ts";
 import type { GetReply } from "../src/core/messages/replies.ts";
 import type { GetRequest } from "../src/core/messages/requests.ts";
@@ -87,7 +87,7 @@ const CASES = [
   { name: "got", make: replies, source: { path: "client", from: "node" } },
 ] as const;
 
-console.log(`${cpus()[0]?.model ?? "unknown cpu"}, Node ${process.version}, seed ${SEED}`);
+console.log(`${describeEnvironment()}; seed ${SEED}`);
 console.log("median ns per message (frame's bytes per message)\n");
 for (const { name, make, source } of CASES) {
   for (const size of SIZES) {

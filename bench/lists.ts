@@ -4,26 +4,25 @@
 // calls of `getOrSet`. Three nodes run in processes of their own. The ways take turns, and each figure is the
 // median of the rounds, in microseconds for each row. The processor times include the stores after a call.
 //
-// Run with `npm run bench -- lists [--sizes 10,200,10000] [--rows 10000] [--rounds 5]`.
+// Run with `npm run bench -- lists --help`.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
-import { parsePositive } from "../src/benchmarks/arguments.ts";
+import { count, flag, listOf, readFlags } from "../src/benchmarks/flags.ts";
 import { startCluster } from "../src/testing/index.ts";
 import { median } from "./lib/median.ts";
 
 const KEEP = { ttl: "10m", tags: ["rows"] };
 const WARM_UP_ROUNDS = 2;
 
-const { values } = parseArgs({
-  options: {
-    sizes: { type: "string", default: "10,200,10000" },
-    rows: { type: "string", default: "10000" },
-    rounds: { type: "string", default: "5" },
-  },
+const {
+  sizes,
+  rows: rowCount,
+  rounds: roundCount,
+} = readFlags("npm run bench -- lists", {
+  sizes: flag("rows in one list", listOf(count()), "10,200,10000"),
+  rows: flag("rows in one round", count(), "10000"),
+  rounds: flag("measured rounds", count(), "5"),
 });
-const sizes = values.sizes.split(",").map((size) => parsePositive("sizes", size));
-const [rowCount, roundCount] = [parsePositive("rows", values.rows), parsePositive("rounds", values.rounds)];
 
 await using cluster = await startCluster({ nodes: 3, relays: false });
 const cache = await cluster.connect();

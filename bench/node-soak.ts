@@ -5,103 +5,71 @@
 //
 // Goal: resident memory within 10 % of the budget. Ideal: exactly the budget, from start to finish.
 //
-// Run with `npm run bench -- node-soak [--entries 10000000] [--value 100] [--memory 2gb] [--seconds 600]
-// [--outstanding 256]`.
+// Run with `npm run bench -- node-soak --help`.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
-import { Histogram } from "../src/base/structures/histogram.ts";
-import { parsePositive, parsePositiveInteger, parseSize } from "../src/benchmarks/arguments.ts";
+import { Prng } from "../src/base/hashing/prng.ts";
+import { count, flag, readFlags, SIZE, seconds, text } from "../src/benchmarks/flags.ts";
+import { forEachIndex, retry } from "../src/benchmarks/load/bulk-retries.ts";
 import { cpuMicrosOf } from "../src/benchmarks/load/cpu-time.ts";
+import { drive } from "../src/benchmarks/load/load-driver.ts";
+import { describeFailures, summarize } from "../src/benchmarks/load/measurement.ts";
 import { startRingholdNodes } from "../src/benchmarks/peers/start-servers.ts";
-import { CacheError, connect } from "../src/index.ts";
+import { connect } from "../src/index.ts";
 import { residentBytesOf } from "../src/io/os/os-process.ts";
 import { fetchNodeStatus } from "../src/local/node-http.ts";
 
-const { values: args } = parseArgs({
-  options: {
-    entries: { type: "string", default: "10000000" },
-    value: { type: "string", default: "100" },
-    memory: { type: "string", default: "2gb" },
-    seconds: { type: "string", default: "600" },
-    outstanding: { type: "string", default: "256" },
-  },
+const flags = readFlags("npm run bench -- node-soak", {
+  entries: flag("keys to fill the node with", count(), "10m"),
+  value: flag("size of a value", SIZE, "100"),
+  memory: flag("the node's --memory", text("size"), "2gb"),
+  seconds: flag("length of the load", seconds(), "600"),
+  outstanding: flag("concurrent calls", count(), "256"),
 });
-const ENTRIES = parsePositiveInteger("entries", args.entries);
-const VALUE_SIZE = parseSize("value", args.value);
-const SECONDS = parsePositive("seconds", args.seconds);
-const OUTSTANDING = parsePositiveInteger("outstanding", args.outstanding);
+const { entries, value: valueBytes } = flags;
 const FILL_BATCH = 256;
 const FILL_BATCHES_OUTSTANDING = 3;
-/** How long a caller backs off after an overload error or a timeout. */
+/** How long a caller backs off after a failed call. */
 const REST_MS = 100;
 const SAMPLE_MS = 5_000;
 const REPORT_MS = 60_000;
 const MIB = 2 ** 20;
 
-const bytes = new Uint8Array(VALUE_SIZE * 2).map((_, index) => index % 251);
-const full = bytes.subarray(0, VALUE_SIZE);
+const bytes = new Uint8Array(valueBytes * 2).map((_, index) => index % 251);
+const full = bytes.subarray(0, valueBytes);
 const keyOf = (index: number) => `user:${String(index).padStart(19, "0")}`;
-let seed = 1;
+const prng = new Prng(1);
 
-function random(below: number): number {
-  seed = (Math.imul(seed, 1_664_525) + 1_013_904_223) | 0;
-  return Math.floor(((seed >>> 0) / 2 ** 32) * below);
-}
-
-const servers = await startRingholdNodes(1, ["--memory", args.memory, "--replicas", "1"]);
+await using servers = await startRingholdNodes(1, ["--memory", flags.memory, "--replicas", "1"]);
 const [pid, address] = [servers.pids[0]!, servers.addresses[0]!]; // one node was started
-const cache = await connect(`ringhold://${address}`, { timeout: 10_000 });
+await using cache = await connect(`ringhold://${address}`, { timeout: 10_000 });
 const residentBytes = () => residentBytesOf(pid);
 const emptyBytes = residentBytes();
 
-/** Counts an overload error or a timeout, and backs off. Rethrows any other error, which ends the run. */
-async function refused(error: unknown): Promise<false> {
-  const isBusy =
-    error instanceof CacheError && (error.code === "ERR_OVERLOADED" || error.code === "ERR_TIMEOUT");
-  if (!isBusy) throw error;
-  failed++;
+function fill(): Promise<void> {
+  return forEachIndex({ count: entries / FILL_BATCH, callers: FILL_BATCHES_OUTSTANDING }, (batch) => {
+    const from = batch * FILL_BATCH;
+    const keys = Array.from({ length: Math.min(FILL_BATCH, entries - from) }, (_, index) =>
+      keyOf(from + index),
+    );
+    return retry(() => cache.setMany(keys.map((key) => [key, full])));
+  });
+}
+
+async function backOff(error: unknown): Promise<never> {
   await sleep(REST_MS);
-  return false;
+  throw error;
 }
 
-async function fill(): Promise<void> {
-  let next = 0;
-  const work = async () => {
-    while (next < ENTRIES) {
-      const from = next;
-      next = Math.min(ENTRIES, from + FILL_BATCH);
-      const batch = Array.from({ length: next - from }, (_, index) => [keyOf(from + index), full] as const);
-      for (let isDone = false; !isDone; ) isDone = await cache.setMany(batch).then(() => true, refused);
-    }
-  };
-  await Promise.all(Array.from({ length: FILL_BATCHES_OUTSTANDING }, work));
-}
-
-let calls = 0;
-let failed = 0;
-let nextNew = ENTRIES;
-let histogram = new Histogram();
+let nextNew = entries;
 
 function call(): Promise<unknown> {
-  const dice = random(100);
-  const key = keyOf(random(ENTRIES));
+  const dice = prng.below(100);
+  const key = keyOf(prng.below(entries));
   if (dice < 60) return cache.get(key);
-  if (dice < 85) return cache.set(key, bytes.subarray(0, (VALUE_SIZE >> 1) + random(VALUE_SIZE)));
+  if (dice < 85) return cache.set(key, bytes.subarray(0, (valueBytes >> 1) + prng.below(valueBytes)));
   if (dice < 95) return cache.set(keyOf(nextNew++), full);
   return cache.delete(key);
-}
-
-async function runUntil(endMs: number): Promise<void> {
-  const work = async () => {
-    while (performance.now() < endMs) {
-      const startMs = performance.now();
-      await call().catch(refused);
-      histogram.record(performance.now() - startMs);
-      calls++;
-    }
-  };
-  await Promise.all(Array.from({ length: OUTSTANDING }, work));
 }
 
 async function report(name: string, rss: readonly number[]): Promise<void> {
@@ -112,37 +80,34 @@ async function report(name: string, rss: readonly number[]): Promise<void> {
   );
 }
 
-try {
-  console.log(
-    `Node ${process.version}; ${ENTRIES} entries of ${VALUE_SIZE} bytes, one node with --memory ${args.memory}, empty: ${(emptyBytes / MIB).toFixed(0)} MiB`,
+console.log(
+  `Node ${process.version}; ${entries} entries of ${valueBytes} bytes, one node with --memory ${flags.memory}, empty: ${(emptyBytes / MIB).toFixed(0)} MiB`,
+);
+let startMs = performance.now();
+await fill();
+await report(`filled in ${((performance.now() - startMs) / 1000).toFixed(0)} s`, [residentBytes()]);
+startMs = performance.now();
+const endMs = startMs + flags.seconds;
+const samples: number[] = [];
+let minute: number[] = [];
+const sampler = setInterval(() => {
+  samples.push(residentBytes());
+  minute.push(residentBytes());
+}, SAMPLE_MS);
+while (performance.now() < endMs) {
+  const [usedMicros, ms] = [cpuMicrosOf([pid]), Math.min(REPORT_MS, endMs - performance.now())];
+  const sample = await drive({ ms, callers: flags.outstanding, make: () => call().catch(backOff) });
+  const { failures, p50Ms, p99Ms, p999Ms, maxMs, serverCpuMicros } = summarize(
+    [sample],
+    cpuMicrosOf([pid]) - usedMicros,
   );
-  let startMs = performance.now();
-  await fill();
-  await report(`filled in ${((performance.now() - startMs) / 1000).toFixed(0)} s`, [residentBytes()]);
-  startMs = performance.now();
-  const endMs = startMs + SECONDS * 1000;
-  const usedMicros = cpuMicrosOf([pid]);
-  const samples: number[] = [];
-  let minute: number[] = [];
-  const sampler = setInterval(() => {
-    samples.push(residentBytes());
-    minute.push(residentBytes());
-  }, SAMPLE_MS);
-  while (performance.now() < endMs) {
-    await runUntil(Math.min(endMs, performance.now() + REPORT_MS));
-    if (minute.length === 0) minute.push(residentBytes());
-    const at = ((performance.now() - startMs) / 1000).toFixed(0);
-    const micros = ((cpuMicrosOf([pid]) - usedMicros) / calls).toFixed(1);
-    await report(`after ${at} s`, minute);
-    console.log(
-      `  ${calls} calls, ${failed} failed; p50 ${histogram.percentileMs(50).toFixed(2)} p99 ${histogram.percentileMs(99).toFixed(1)} p99.9 ${histogram.percentileMs(99.9).toFixed(1)} max ${histogram.maxMs.toFixed(0)} ms; ${micros} us of the node's processor a call`,
-    );
-    minute = [];
-    histogram = new Histogram();
-  }
-  clearInterval(sampler);
-  if (samples.length > 0) await report(`all of ${SECONDS} s`, samples);
-} finally {
-  await cache.close();
-  await servers.stop();
+  if (minute.length === 0) minute.push(residentBytes());
+  const at = ((performance.now() - startMs) / 1000).toFixed(0);
+  await report(`after ${at} s`, minute);
+  console.log(
+    `  ${sample.calls} calls, failed: ${describeFailures(failures) || "none"}; p50 ${p50Ms.toFixed(2)} p99 ${p99Ms.toFixed(1)} p99.9 ${p999Ms.toFixed(1)} max ${maxMs.toFixed(0)} ms; ${serverCpuMicros.toFixed(1)} us of the node's processor a call`,
+  );
+  minute = [];
 }
+clearInterval(sampler);
+if (samples.length > 0) await report(`all of ${flags.seconds / 1000} s`, samples);

@@ -4,16 +4,16 @@
 // is 80 % gets, 15 % sets and 5 % increments at a fixed rate, with the default timeout. Goals with the
 // default options: no failed call, a p99 latency of at most 150 ms in every phase, and ready within 15 s.
 //
-// Needs Linux, and root to create cgroups.
-// Run with `npm run bench -- quota [--cpu 0.25] [--rate 1000] [--phase SECONDS] [--command OTHER/main.js]`.
+// Needs Linux, and root to create cgroups. Run with `npm run bench -- quota --help`.
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, mkdirSync, rmdirSync, writeFileSync } from "node:fs";
-import { cpus } from "node:os";
-import { parseArgs } from "node:util";
 import { Prng } from "../src/base/hashing/prng.ts";
-import { parsePositive, parseSecondsAsMs } from "../src/benchmarks/arguments.ts";
+import { describeEnvironment } from "../src/benchmarks/environment.ts";
+import { flag, POSITIVE, readFlags, seconds, text } from "../src/benchmarks/flags.ts";
+import { drive } from "../src/benchmarks/load/load-driver.ts";
+import { describeFailures, summarize } from "../src/benchmarks/load/measurement.ts";
+import { killAll } from "../src/benchmarks/peers/start-servers.ts";
 import { type CpuStatus, throttledShare } from "../src/core/status.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { findFreePorts } from "../src/local/free-port.ts";
@@ -21,31 +21,27 @@ import { httpGet } from "../src/local/node-http.ts";
 import { commandFile } from "../src/local/node-process.ts";
 import { waitFor } from "../src/local/wait.ts";
 import { readCpuStatus } from "../src/server/resources/cpu-quota.ts";
-import { callAtRate } from "./lib/call-at-rate.ts";
 
 const PERIOD_MICROS = 100_000;
 const KEYS = 5_000;
 const VALUE = { id: 1, name: "x".repeat(200), roles: ["a", "b"] };
 const IS_VERSION_1 = existsSync("/sys/fs/cgroup/cpu/cpu.cfs_quota_us");
 
-const { values } = parseArgs({
-  options: {
-    cpu: { type: "string", default: "0.25" },
-    rate: { type: "string", default: "1000" },
-    phase: { type: "string", default: "8" },
-    command: { type: "string", default: commandFile() },
-  },
+const {
+  cpu: cores,
+  rate,
+  phase,
+  command,
+} = readFlags("npm run bench -- quota", {
+  cpu: flag("cores for each node", POSITIVE, "0.25"),
+  rate: flag("calls a second", POSITIVE, "1000"),
+  phase: flag("length of each phase", seconds(), "8"),
+  command: flag("the built command to run", text("file"), commandFile()),
 });
-const cores = parsePositive("cpu", values.cpu);
-const phase = { ms: parseSecondsAsMs("phase", values.phase), rate: parsePositive("rate", values.rate) };
 const prng = new Prng(1);
 const addresses = (await findFreePorts(3)).map((port) => `127.0.0.1:${port}`);
 const groups: string[] = [];
 const nodes: ChildProcess[] = [];
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
 
 function createGroup(): void {
   const folder = `/sys/fs/cgroup${IS_VERSION_1 ? "/cpu" : ""}/ringhold-bench-${process.pid}-${groups.length}`;
@@ -58,17 +54,13 @@ function createGroup(): void {
 
 /** Starts a node from a shell that joins the cgroup first, so that the CPU quota covers all of startup. */
 function startNode(index: number): void {
-  const node = [values.command, "node", "--listen", addresses[index]!, "--join", addresses.join(",")];
+  const node = [command, "node", "--listen", addresses[index]!, "--join", addresses.join(",")];
   const script = 'echo $$ > "$0/cgroup.procs" && exec "$@"';
   nodes[index] = spawn("sh", ["-c", script, groups[index]!, process.execPath, ...node], { stdio: "ignore" });
 }
 
-async function kill(node: ChildProcess): Promise<void> {
-  if (node.kill("SIGKILL")) await once(node, "exit");
-}
-
 async function cleanUp(): Promise<void> {
-  await Promise.all(nodes.map(kill));
+  await killAll(nodes);
   for (const folder of groups.splice(0)) rmdirSync(folder);
 }
 
@@ -89,35 +81,32 @@ function readCounters(): CpuStatus[] {
 
 async function runPhase(name: string, cache: Cache): Promise<void> {
   const before = readCounters();
-  const load = { ...phase, make: () => call(cache) };
-  const { times, failed } = await callAtRate(load);
+  const sample = await drive({ ms: phase, rate, make: () => call(cache) });
+  const { p50Ms, p99Ms, wrong, failures } = summarize([sample]);
   const throttled = readCounters().map((after, at) => Math.round(100 * throttledShare(before[at]!, after)));
-  const [p50, p99] = [50, 99].map((percent) => times.percentileMs(percent).toFixed(1).padStart(6));
-  const failures = Object.entries(failed).map(([code, count]) => `${count} ${code}`);
-  if (failures.length > 0) process.exitCode = 1;
-  const outcome = `failed: ${failures.join(", ") || "none"} of ${times.count}`;
-  print(`${name.padEnd(16)} p50 ${p50} ms, p99 ${p99} ms, throttled ${throttled.join("/")} %, ${outcome}`);
+  const [p50, p99] = [p50Ms, p99Ms].map((ms) => ms.toFixed(1).padStart(6));
+  if (wrong > 0) process.exitCode = 1;
+  const outcome = `failed: ${describeFailures(failures) || "none"} of ${sample.calls}`;
+  console.log(
+    `${name.padEnd(16)} p50 ${p50} ms, p99 ${p99} ms, throttled ${throttled.join("/")} %, ${outcome}`,
+  );
 }
 
 async function runScenario(): Promise<void> {
   const startMs = performance.now();
   for (const index of addresses.keys()) startNode(index);
   await Promise.all(addresses.map(untilReady));
-  print(`ready after ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
-  const cache = await connect(`ringhold://${addresses.join(",")}`);
-  try {
-    for (const name of ["from ready", "next", "warm"]) await runPhase(name, cache);
-    const killed = kill(nodes[1]!);
-    await runPhase("one killed", cache);
-    await killed;
-    startNode(1);
-    for (const name of ["it starts again", "after that"]) await runPhase(name, cache);
-  } finally {
-    await cache.close();
-  }
+  console.log(`ready after ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
+  await using cache = await connect({ seeds: addresses });
+  for (const name of ["from ready", "next", "warm"]) await runPhase(name, cache);
+  const killed = killAll([nodes[1]!]);
+  await runPhase("one killed", cache);
+  await killed;
+  startNode(1);
+  for (const name of ["it starts again", "after that"]) await runPhase(name, cache);
 }
 
-print(`${cpus()[0]?.model}, Node ${process.version}; ${cores} cores a node, ${values.rate} calls a second`);
+console.log(`${describeEnvironment()}; ${cores} cores a node, ${rate} calls a second`);
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => cleanUp().then(() => process.exit(1)));
 try {
   for (const _ of addresses) createGroup();

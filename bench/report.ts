@@ -7,72 +7,62 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
-import { oneOf, parsePositive, runBenchmark } from "../src/benchmarks/arguments.ts";
+import {
+  exitWithUsageError,
+  flag,
+  listOf,
+  oneOf,
+  POSITIVE,
+  readFlags,
+  toggle,
+} from "../src/benchmarks/flags.ts";
 import { requireRedis } from "../src/benchmarks/peers/find-redis-server.ts";
-import { packageFolder } from "../src/local/package-folder.ts";
+import { packageFolder, packageVersion } from "../src/local/package-folder.ts";
 import { requireLibraries } from "./report/express/application.ts";
 import { renderMarkdown, withBlock, withSummary } from "./report/markdown.ts";
-import { FULL, type Method, TRIAL } from "./report/method.ts";
+import { FULL, TRIAL } from "./report/method.ts";
 import { TABLE_NAMES, type Table, type TableName } from "./report/table.ts";
 import { measureInProcess } from "./report/table-process.ts";
 
-const HELP = `Usage: npm run bench -- report [options]
+const FLAGS = {
+  only: flag("the tables to measure", listOf(oneOf(TABLE_NAMES)), TABLE_NAMES.join()),
+  share: flag("fraction of the production workloads' published rates, such as 0.5 (default: 1)", POSITIVE),
+  dryRun: toggle("print the tables, and write nothing"),
+  trial: toggle("a dry run of one short, light round, whose figures mean nothing"),
+  write: toggle("write the pages even in a trial, to check their layout"),
+};
 
-  --only A,B   any of ${TABLE_NAMES.join(", ")} (default all)
-  --share X    fraction of the production workloads' published rates, such as 0.5 (default 1)
-  --dry-run    prints the tables, and writes nothing
-  --trial      a dry run of one short, light round, whose figures mean nothing
-  --write      writes the pages even in a trial, to check their layout
-
+const HELP_END = `
 Needs Linux, an idle machine, Valkey 9.1 or later, and for express \`test/system/adapters/run.sh --install\`.
 The pages name the commit of the last run, so use --only on the code of their other tables.
 Exits with 1 if a table or a run could not be measured. Failed calls are results, and do not count.
-A table with an impossible figure, such as more failures than calls, is neither printed nor written.
-`;
-
-const OPTIONS = {
-  only: { type: "string", default: TABLE_NAMES.join() },
-  share: { type: "string" },
-  "dry-run": { type: "boolean", default: false },
-  trial: { type: "boolean", default: false },
-  write: { type: "boolean", default: false },
-  help: { type: "boolean", default: false },
-} as const;
+A table with an impossible figure, such as more failures than calls, is neither printed nor written.`;
 
 const PAGES = { tables: "docs/performance.md", summary: "README.md" } as const;
 
-interface Settings {
-  readonly names: readonly TableName[];
-  readonly method: Method;
-  readonly setup: string;
-  readonly isDryRun: boolean;
-}
+const flags = readFlags("npm run bench -- report", FLAGS, HELP_END);
+const usual = flags.trial ? TRIAL : FULL;
+const method = { ...usual, share: flags.share ?? usual.share };
+const isDryRun = flags.dryRun || (flags.trial && !flags.write);
+await run(checkSetup());
 
-const usageCode = await runBenchmark({ help: HELP, read: readSettings, run }, process.argv.slice(2));
-process.exitCode ??= usageCode;
-
-function readSettings(args: readonly string[]): Settings | undefined {
-  const { values } = parseArgs({ args: [...args], options: OPTIONS });
-  if (values.help) return undefined;
-  const names = values.only.split(",").map((name) => oneOf("only", name.trim(), TABLE_NAMES));
-  const usual = values.trial ? TRIAL : FULL;
-  const method = { ...usual, share: parsePositive("share", values.share ?? `${usual.share}`) };
-  if (names.includes("express")) requireLibraries();
-  const isDryRun = values["dry-run"] || (values.trial && !values.write);
-  return { names, method, setup: describeSetup(), isDryRun };
+/** Returns the line that describes the setup, or exits if something is missing. */
+function checkSetup(): string {
+  try {
+    if (flags.only.includes("express")) requireLibraries();
+    return describeSetup();
+  } catch (error) {
+    return exitWithUsageError((error as Error).message);
+  }
 }
 
 function describeSetup(): string {
   const { product, title } = requireRedis();
   if (product !== "Valkey")
     throw new Error(`The report compares with Valkey, found ${title}: set VALKEY_SERVER`);
-  const { version }: { version: string } = JSON.parse(
-    readFileSync(join(packageFolder(), "package.json"), "utf8"),
-  );
   const machine = `${availableParallelism()} cores of ${cpus()[0]?.model.trim()}`;
   const date = new Date().toISOString().slice(0, 10);
-  return `Ringhold ${version} (${describeCommit()}), Node.js ${process.versions.node} and ${title} on ${machine}, ${date}.`;
+  return `Ringhold ${packageVersion()} (${describeCommit()}), Node.js ${process.versions.node} and ${title} on ${machine}, ${date}.`;
 }
 
 /** Changes to the pages do not count, because an earlier run writes them. */
@@ -83,10 +73,10 @@ function describeCommit(): string {
   return `commit ${git("rev-parse", "--short=8", "HEAD")}${changes === "" ? "" : " with uncommitted changes"}`;
 }
 
-async function run({ names, method, setup, isDryRun }: Settings): Promise<void> {
+async function run(setup: string): Promise<void> {
   console.log(setup);
   const failed = new Set<TableName>();
-  for (const name of names) {
+  for (const name of flags.only) {
     const startMs = performance.now();
     console.log(`\n== ${name}`);
     try {

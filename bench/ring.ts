@@ -9,12 +9,11 @@
 //
 // Each lookup sample is a batch of 10,000 calls in a fixed random order. Run with `npm run bench -- ring`.
 
-import { execFileSync } from "node:child_process";
-import { cpus } from "node:os";
 import { Bench } from "tinybench";
 import { mix32, slotOfKey } from "../src/base/hashing/hash.ts";
 import { Prng } from "../src/base/hashing/prng.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../src/base/ids.ts";
+import { describeEnvironment } from "../src/benchmarks/environment.ts";
 import { Ring, type RingMember, ringParameters } from "../src/core/ring/ring.ts";
 import {
   idealMovedCopiesShare,
@@ -130,15 +129,7 @@ function reportBalance(count: number): void {
   );
 }
 
-function commit(): string {
-  try {
-    return execFileSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).trim();
-  } catch {
-    return "unknown";
-  }
-}
-
-console.log(`${cpus()[0]?.model ?? "unknown"}, ${cpus().length} cores; Node ${process.version}; ${commit()}`);
+console.log(describeEnvironment());
 console.log(
   `seed ${SEED}; ${SLOT_COUNT} slots, ${REPLICAS} replicas, ${TOKENS_PER_MEMBER} tokens in the baseline`,
 );

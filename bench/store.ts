@@ -6,13 +6,12 @@
 // Each sample is the mean of 1,000 calls on keys in a fixed random order, so the percentiles understate
 // single slow calls, such as GC pauses. Run with `npm run bench -- store`.
 
-import { execFileSync } from "node:child_process";
-import { cpus } from "node:os";
 import { LRUCache } from "lru-cache";
 import { Bench } from "tinybench";
 import { slotOfKey } from "../src/base/hashing/hash.ts";
 import { Prng } from "../src/base/hashing/prng.ts";
 import type { Slot } from "../src/base/ids.ts";
+import { describeEnvironment } from "../src/benchmarks/environment.ts";
 import type { Entry } from "../src/core/messages/values.ts";
 import { SegmentStore } from "../src/core/store/segment-store.ts";
 import type { Store } from "../src/core/store/store.ts";
@@ -172,20 +171,12 @@ function baselineTasks(bench: Bench): void {
   );
 }
 
-function commit(): string {
-  try {
-    return execFileSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).trim();
-  } catch {
-    return "unknown";
-  }
-}
-
 const bench = new Bench({ time: 1_000, warmupTime: 300 });
 storeTasks(bench, "segments", makeSegments);
 baselineTasks(bench);
 await bench.run();
 
-console.log(`${cpus()[0]?.model ?? "unknown"}, ${cpus().length} cores; Node ${process.version}; ${commit()}`);
+console.log(describeEnvironment());
 console.log(`seed ${SEED}; ${HELD} entries, keys of ${KEY_LENGTH}, values of ${VALUE_SIZE} bytes`);
 for (const { name, result } of bench.tasks) {
   if (!("latency" in result)) throw new Error(`Cannot report ${name}: it did not complete`);

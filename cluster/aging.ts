@@ -9,6 +9,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../src/base/hashing/prng.ts";
+import { forEachIndex } from "../src/benchmarks/load/bulk-retries.ts";
 import type { Cache } from "../src/index.ts";
 import { startCluster } from "../src/testing/index.ts";
 import { CLUSTER, check, performanceCheck, type ScenarioOptions, type ScenarioResult } from "./scenarios.ts";
@@ -80,7 +81,7 @@ export async function expiryThroughFailover(options: AgingOptions = {}): Promise
     await cluster.restart(name);
     await cluster.add();
   };
-  const sets = forEachOf(count, async (index) => {
+  const sets = forEachIndex({ count, callers: CALLERS }, async (index) => {
     const ttl = ttlMsMin + chance.below(ttlMsMax - ttlMsMin);
     const key = `short:${index}`;
     const calledMs = performance.now();
@@ -140,15 +141,6 @@ async function forEachBatch(
   run: (batch: readonly string[]) => Promise<unknown>,
 ): Promise<void> {
   for (let start = 0; start < keys.length; start += BATCH) await run(keys.slice(start, start + BATCH));
-}
-
-/** Calls `run` for 0 to `count - 1`, a bounded number at a time. */
-async function forEachOf(count: number, run: (index: number) => Promise<void>): Promise<void> {
-  let next = 0;
-  const caller = async (): Promise<void> => {
-    while (next < count) await run(next++);
-  };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
 }
 
 function result(scenario: string, checks: ScenarioResult["checks"]): ScenarioResult {

@@ -7,11 +7,12 @@
 // of the real processes.
 
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../src/base/hashing/prng.ts";
+import { temporaryFolder } from "../src/benchmarks/leftovers.ts";
+import { percentile } from "../src/benchmarks/rebalance/timeline.ts";
 import { type CallEnd, LoadGenerator } from "../src/benchmarks/traffic/load-generator.ts";
 import { connect } from "../src/index.ts";
 import type { LocalClusterOptions } from "../src/local/cluster-options.ts";
@@ -36,7 +37,7 @@ export interface ChaosOptions {
   /** The number of keys that the load uses. @default 5000 */
   readonly keys?: number;
   /** The names of the faults to inject. The default is all faults that this machine supports. */
-  readonly only?: readonly string[];
+  readonly only?: readonly string[] | undefined;
   /** Runs the nodes on the loopback interface, even if network namespaces are available. @default false */
   readonly isPlain?: boolean;
   readonly onProgress?: (line: string) => void;
@@ -372,11 +373,11 @@ export async function runChaos(options: ChaosOptions = {}): Promise<ChaosResult>
   const { seed = 1, isPlain = false, onProgress = () => {} } = options;
   const obstacle = isPlain ? "plain processes were asked for" : HostNetwork.obstacle();
   const network = obstacle === undefined ? HostNetwork.create(NODES) : undefined;
-  const root = mkdtempSync(join(tmpdir(), "ringhold-chaos-"));
+  using folder = temporaryFolder("ringhold-chaos-");
   try {
     if (obstacle !== undefined) onProgress(`no hosts of their own: ${obstacle}`);
-    const clock = fakedClock(root);
-    const secretFile = join(root, "secret");
+    const clock = fakedClock(folder.path);
+    const secretFile = join(folder.path, "secret");
     writeFileSync(secretFile, SECRET, { mode: 0o600 });
     const places = placesOf(network, clock?.environment ?? {});
     // A long `--dead-grace` keeps failed nodes in the ring: this run tests failover, not rebalancing.
@@ -397,7 +398,6 @@ export async function runChaos(options: ChaosOptions = {}): Promise<ChaosResult>
     return { seed, obstacle, missing, rows };
   } finally {
     network?.remove();
-    rmSync(root, { recursive: true, force: true });
   }
 }
 
@@ -428,12 +428,11 @@ async function injectFaults(
   let order: Kind[] = [];
   const isOver = () => (options.isOnePass ? rows.length === kinds.length : performance.now() >= untilMs);
   for (let round = 0; !isOver(); round++) {
-    if (order.length === 0) order = shuffled(kinds, prng);
+    if (order.length === 0) order = prng.shuffled(kinds);
     const kind = order.shift()!;
-    const nodes = shuffled(others(kind.needs.endsWith("clock") ? [FAKED_NODE] : []), prng).slice(
-      0,
-      kind.nodes,
-    );
+    const nodes = prng
+      .shuffled(others(kind.needs.endsWith("clock") ? [FAKED_NODE] : []))
+      .slice(0, kind.nodes);
     const [leastMs, mostMs] = kind.lasts;
     const lastsMs = leastMs + prng.below(mostMs - leastMs);
     ends.length = 0;
@@ -519,7 +518,7 @@ async function deadSaidDuring(cluster: LocalCluster, ms: number): Promise<number
 
 function p99Of(ends: readonly CallEnd[]): number {
   const times = ends.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
-  return times[Math.floor(times.length * 0.99)] ?? 0;
+  return percentile(times, 99);
 }
 
 /** Whether a fault was safe: no data lost, no stale read, linearizable calls, and full recovery. */
@@ -576,13 +575,4 @@ function fakedClock(
     FAKETIME_DONT_FAKE_MONOTONIC: "1",
   };
   return { environment, set };
-}
-
-function shuffled<T>(items: readonly T[], prng: Prng): T[] {
-  const rest = [...items];
-  for (let index = rest.length - 1; index > 0; index--) {
-    const other = prng.below(index + 1);
-    [rest[index], rest[other]] = [rest[other]!, rest[index]!];
-  }
-  return rest;
 }

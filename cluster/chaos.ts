@@ -11,8 +11,20 @@
 //   --minutes N [--seed S] [--faults NAME,...] [--plain]
 //       Random process, network and clock faults (chaos-run.ts).
 
-import { parseArgs, styleText } from "node:util";
+import { styleText } from "node:util";
 import { formatCount, renderTable } from "../src/base/text/text-table.ts";
+import {
+  count,
+  exitWithUsageError,
+  flag,
+  listOf,
+  NON_NEGATIVE,
+  oneOf,
+  POSITIVE,
+  readFlags,
+  toggle,
+} from "../src/benchmarks/flags.ts";
+import { tell } from "../src/benchmarks/progress.ts";
 import { endWithNpmScript } from "../src/local/parent-exit.ts";
 import { deletesWhileAway, expiryThroughFailover } from "./aging.ts";
 import { type ChaosResult, type ChaosRow, FAULT_NAMES, isRowKept, runChaos } from "./chaos-run.ts";
@@ -45,115 +57,49 @@ const DEFAULT_SCENARIOS: Scenarios = {
 };
 const SCENARIOS: Scenarios = { ...DEFAULT_SCENARIOS, ...LIFECYCLES };
 
-/** Runs the scenarios that the command line selects, and returns the exit code. */
-async function main(): Promise<number> {
-  const { values } = parseArgs({
-    options: {
-      rounds: { type: "string" },
-      keys: { type: "string" },
-      only: { type: "string" },
-      json: { type: "boolean", default: false },
-      strict: { type: "boolean", default: false },
-      nodes: { type: "string" },
-      zones: { type: "string" },
-      rate: { type: "string" },
-      minutes: { type: "string" },
-      seed: { type: "string" },
-      faults: { type: "string" },
-      plain: { type: "boolean", default: false },
-    },
-  });
-  if (values.minutes !== undefined) return chaosRun({ ...values, minutes: values.minutes });
-  if (values.nodes !== undefined) return zones({ ...values, nodes: values.nodes });
-  const asked = values.only?.split(",") ?? Object.keys(DEFAULT_SCENARIOS);
-  const names = asked.flatMap((name) => (name === "lifecycles" ? Object.keys(LIFECYCLES) : [name]));
-  const unknown = names.find((name) => SCENARIOS[name] === undefined);
-  const [rounds, keys] = [countOf(values.rounds), countOf(values.keys)];
-  if (unknown !== undefined || rounds === 0 || keys === 0) {
-    process.stderr.write(
-      `usage: chaos [--rounds COUNT] [--keys COUNT] [--only ${Object.keys(SCENARIOS).join(",")},lifecycles] [--strict] [--json]\n`,
-    );
-    return 2;
+const NAMES = [...Object.keys(SCENARIOS), "lifecycles"];
+
+const flags = readFlags("npm run chaos --", {
+  rounds: flag("how often a scenario injects its fault", count()),
+  keys: flag("keys of the load", count()),
+  only: flag(`any of ${NAMES.join(", ")}`, listOf(oneOf(NAMES))),
+  nodes: flag("run a cluster of this size in zones, with two nodes or more in each", count(64)),
+  zones: flag("with --nodes, 3 or more", count(), "3"),
+  rate: flag("with --nodes, calls a second", count()),
+  minutes: flag("inject random faults for this long", POSITIVE),
+  seed: flag("with --minutes, chooses the faults", NON_NEGATIVE, "1"),
+  faults: flag(`with --minutes, any of ${FAULT_NAMES.join(", ")}`, listOf(oneOf(FAULT_NAMES))),
+  plain: toggle("with --minutes, use no network namespaces"),
+  strict: toggle("fail for a missed latency goal too"),
+  json: toggle("print the results as JSON"),
+});
+
+/** Runs what the command line selects, and returns whether it passed. */
+async function main(): Promise<boolean> {
+  const { minutes, seed, faults: only, plain: isPlain } = flags;
+  if (minutes !== undefined) {
+    const result = await runChaos({ minutes, seed, only, isPlain, onProgress: tell });
+    process.stdout.write(`${flags.json ? JSON.stringify(result) : renderChaos(result).join("\n")}\n`);
+    return result.rows.length > 0 && result.rows.every(isRowKept);
   }
+  const results = flags.nodes === undefined ? await runScenarios() : [await runInZones(flags.nodes)];
+  process.stdout.write(`${flags.json ? JSON.stringify(results) : renderResults(results).join("\n")}\n`);
+  return hasPassed(results, { isStrict: flags.strict });
+}
+
+async function runScenarios(): Promise<ScenarioResult[]> {
+  const { only = Object.keys(DEFAULT_SCENARIOS), rounds, keys } = flags;
   const results: ScenarioResult[] = [];
-  for (const name of names) {
-    results.push(
-      await SCENARIOS[name]!({
-        ...(rounds === undefined ? {} : { rounds }),
-        ...(keys === undefined ? {} : { keys }),
-        onProgress: (line) => process.stderr.write(`${line}\n`),
-      }),
-    );
-  }
-  return report(results, values);
+  for (const name of only.flatMap((name) => (name === "lifecycles" ? Object.keys(LIFECYCLES) : [name])))
+    results.push(await SCENARIOS[name]!({ rounds, keys, onProgress: tell }));
+  return results;
 }
 
-function report(
-  results: readonly ScenarioResult[],
-  { json, strict }: { readonly json: boolean; readonly strict: boolean },
-): number {
-  process.stdout.write(json ? `${JSON.stringify(results)}\n` : `${renderResults(results).join("\n")}\n`);
-  return hasPassed(results, { isStrict: strict }) ? 0 : 1;
-}
-
-async function zones(values: {
-  readonly nodes: string;
-  readonly zones?: string | undefined;
-  readonly rate?: string | undefined;
-  readonly keys?: string | undefined;
-  readonly strict: boolean;
-  readonly json: boolean;
-}): Promise<number> {
-  const [nodes, zones, rate, keys] = [values.nodes, values.zones ?? "3", values.rate, values.keys].map(
-    countOf,
-  );
-  if (!nodes || !zones || zones < 3 || nodes < 2 * zones || nodes > 64 || rate === 0 || keys === 0) {
-    process.stderr.write(
-      "usage: chaos --nodes COUNT [--zones COUNT] [--rate COUNT] [--keys COUNT] [--strict] [--json], with 3 zones or more, two nodes or more for each, and 64 nodes at most\n",
-    );
-    return 2;
-  }
-  const result = await liveInZones({
-    ...{ nodes, zones },
-    ...(rate === undefined ? {} : { rate }),
-    ...(keys === undefined ? {} : { keys }),
-    onProgress: (line) => process.stderr.write(`${line}\n`),
-  });
-  return report([result], values);
-}
-
-/** Parses a flag as a positive integer. Returns 0 if it is invalid, and `undefined` if it is absent. */
-function countOf(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  const count = Number(text);
-  return Number.isInteger(count) && count > 0 ? count : 0;
-}
-
-async function chaosRun(values: {
-  readonly minutes: string;
-  readonly seed?: string | undefined;
-  readonly faults?: string | undefined;
-  readonly plain: boolean;
-  readonly json: boolean;
-}): Promise<number> {
-  const [minutes, seed] = [Number(values.minutes), Number(values.seed ?? 1)];
-  const only = values.faults?.split(",");
-  const unknown = only?.find((name) => !FAULT_NAMES.includes(name));
-  if (!(minutes > 0) || !Number.isSafeInteger(seed) || unknown !== undefined) {
-    process.stderr.write(
-      `usage: chaos --minutes COUNT [--seed NUMBER] [--plain] [--json] [--faults NAME,...], of: ${FAULT_NAMES.join(", ")}\n`,
-    );
-    return 2;
-  }
-  const result = await runChaos({
-    minutes,
-    seed,
-    isPlain: values.plain,
-    ...(only === undefined ? {} : { only }),
-    onProgress: (line) => process.stderr.write(`${line}\n`),
-  });
-  process.stdout.write(values.json ? `${JSON.stringify(result)}\n` : `${renderChaos(result).join("\n")}\n`);
-  return result.rows.length > 0 && result.rows.every(isRowKept) ? 0 : 1;
+function runInZones(nodes: number): Promise<ScenarioResult> {
+  const { zones, rate, keys } = flags;
+  if (zones < 3 || nodes < 2 * zones)
+    exitWithUsageError("--nodes needs 3 zones or more, and two nodes or more for each");
+  return liveInZones({ nodes, zones, rate, keys, onProgress: tell });
 }
 
 function renderChaos({ seed, obstacle, missing, rows }: ChaosResult): string[] {
@@ -246,7 +192,7 @@ function checkRow(scenario: string, { what, seen, limit, isKept }: Check): strin
 
 endWithNpmScript("chaos");
 try {
-  process.exitCode = await main();
+  process.exitCode = (await main()) ? 0 : 1;
 } catch (error) {
   process.stderr.write(
     `The run could not go on: ${error instanceof Error ? error.message : String(error)}\n`,

@@ -2,14 +2,15 @@
 // then checks every key against the acknowledged writes, and exits with 0 only if no call failed and no write
 // was lost. `--safety-only` tolerates failed calls, which a busy machine can cause.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, styleText } from "node:util";
 import { formatCount, renderLabelledValues } from "../src/base/text/text-table.ts";
+import { drive } from "../src/benchmarks/load/load-driver.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load-generator.ts";
 import { type MovedKeys, movedByJoin } from "../src/benchmarks/traffic/moved-keys.ts";
 import { formatMs, loadReportRows, movedKeysRow } from "../src/benchmarks/traffic/report.ts";
 import type { Cache } from "../src/index.ts";
 import { endWithNpmScript } from "../src/local/parent-exit.ts";
-import { waitFor } from "../src/local/wait.ts";
 import { startCluster, type TestCluster } from "../src/testing/index.ts";
 import { loadTarget } from "./load-target.ts";
 
@@ -100,24 +101,14 @@ async function runStory(): Promise<DemoResult> {
 
 /** Returns how many calls a second succeed when a few callers set and get back to back. */
 async function measureRate(cache: Cache): Promise<number> {
-  const endMs = performance.now() + PROBE_MS;
-  let succeeded = 0;
-  const call = async (caller: number): Promise<void> => {
-    for (let index = 0; performance.now() < endMs; index++) {
-      const key = `probe:${caller}:${index >> 2}`;
-      const [{ status }] = await Promise.allSettled([
-        index % 4 === 0 ? cache.set(key, index, "1s") : cache.get(key),
-      ]);
-      if (status === "fulfilled") succeeded++;
-    }
-  };
-  await Promise.all(Array.from({ length: PROBE_CALLERS }, (_, caller) => call(caller)));
-  return Math.round((1_000 * succeeded) / PROBE_MS);
+  const make = (index: number): Promise<unknown> =>
+    index % 4 === 0 ? cache.set(`probe:${index % 99}`, index, "1s") : cache.get(`probe:${index % 99}`);
+  const { operations } = await drive({ ms: PROBE_MS, callers: PROBE_CALLERS, make });
+  return Math.round((1_000 * operations) / PROBE_MS);
 }
 
 async function hurtAndMend(cluster: TestCluster, load: LoadGenerator): Promise<Seen> {
-  const calmEndMs = performance.now() + CALM_MS;
-  await waitFor(() => performance.now() >= calmEndMs, { what: "a calm start" });
+  await sleep(CALM_MS);
 
   load.takeLongestStallMs();
   await cluster.kill(VICTIM);

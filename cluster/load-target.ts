@@ -1,7 +1,7 @@
 // Adapts a cache client for the load generator. Bulk calls only fill the cache before a run and verify it
 // afterwards. They are not measured, so they get a long timeout that a slow machine will not exceed.
 
-import type { LoadTarget } from "../src/benchmarks/traffic/load-generator.ts";
+import type { LoadTarget } from "../src/benchmarks/load/client-interface.ts";
 import type { Cache } from "../src/index.ts";
 
 const UNMEASURED = { timeout: 60_000 };

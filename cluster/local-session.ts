@@ -1,9 +1,8 @@
 // A temporary local cluster with a connected client, for runs that need more than `startCluster` offers:
 // network namespaces, Redis ports or process IDs. Its directory is removed afterwards.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { temporaryFolder } from "../src/benchmarks/leftovers.ts";
 import { type Cache, connect } from "../src/index.ts";
 import type { LocalClusterOptions } from "../src/local/cluster-options.ts";
 import { LocalCluster } from "../src/local/local-cluster.ts";
@@ -32,31 +31,11 @@ export async function withLocalSession<T>(
   options: LocalClusterOptions & { readonly client?: SessionClientOptions },
   use: (session: LocalSession) => Promise<T>,
 ): Promise<T> {
-  const root = mkdtempSync(join(tmpdir(), "ringhold-"));
+  using folder = temporaryFolder("ringhold-");
   const startMs = performance.now();
-  const removeRoot = (): void => rmSync(root, { recursive: true, force: true });
-  // Turn Ctrl-C into a normal exit, so that the exit handler removes the temporary directory.
-  const onInterrupt = (): void => process.exit(130);
-  process.once("exit", removeRoot).once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
-  try {
-    const cluster = await LocalCluster.start({
-      basePort: 0,
-      ...options,
-      stateDirectory: join(root, "state"),
-    });
-    const readyMs = performance.now() - startMs;
-    try {
-      const cache = await connect(cluster.url(), { timeout: 2000, ...options.client });
-      try {
-        return await use({ cluster, cache, readyMs });
-      } finally {
-        await cache.close();
-      }
-    } finally {
-      await cluster.stop();
-    }
-  } finally {
-    process.off("exit", removeRoot).off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);
-    removeRoot();
-  }
+  const stateDirectory = join(folder.path, "state");
+  await using cluster = await LocalCluster.start({ basePort: 0, ...options, stateDirectory });
+  const readyMs = performance.now() - startMs;
+  await using cache = await connect(cluster.url(), { timeout: 2000, ...options.client });
+  return await use({ cluster, cache, readyMs });
 }

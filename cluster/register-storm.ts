@@ -7,14 +7,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";
 import { Prng } from "../src/base/hashing/prng.ts";
+import type { LoadTarget } from "../src/benchmarks/load/client-interface.ts";
+import { LoadDriver } from "../src/benchmarks/load/load-driver.ts";
 import { checkRegister, type RegisterOperation } from "./linearizability.ts";
 
 /** The cache methods that this workload calls. The client must use quorum reads and writes. */
-export interface StormTarget {
-  get(key: string): Promise<unknown>;
-  set(key: string, value: string): Promise<unknown>;
-  delete(key: string): Promise<unknown>;
-}
+export type StormTarget = Pick<LoadTarget, "get" | "set" | "delete">;
 
 /** The concurrency, key count and pace of the contended workload. */
 export interface StormOptions {
@@ -57,8 +55,7 @@ export class RegisterStorm {
   #failed = 0;
   readonly #failures: string[] = [];
   #lastValue = 0;
-  #isRunning = false;
-  #run: Promise<unknown> | undefined;
+  #load: LoadDriver | undefined;
 
   constructor(target: StormTarget, { callers = 10, keys = 6, restMs = 20, seed }: StormOptions) {
     this.#target = target;
@@ -71,17 +68,12 @@ export class RegisterStorm {
 
   /** Starts the callers, which run until {@link stop} is called. */
   start(): void {
-    this.#isRunning = true;
-    const callers = Array.from({ length: this.#callers }, (_, index) =>
-      this.#call(this.#prng.fork(`${index}`)),
-    );
-    this.#run = Promise.all(callers);
+    this.#load = new LoadDriver({ callers: this.#callers, make: () => this.#call(this.#prng) });
   }
 
   /** Waits for the calls in flight, reads every key once more, and checks the histories. */
   async stop(): Promise<StormVerdict> {
-    this.#isRunning = false;
-    await this.#run;
+    await this.#load?.stop();
     for (const key of this.#keys) await this.#record(key, "read");
     const verdicts = [...this.#histories].map(([key, history]) => [key, checkRegister(history)] as const);
     const keysOf = (wanted: string) =>
@@ -97,11 +89,9 @@ export class RegisterStorm {
   }
 
   async #call(prng: Prng): Promise<void> {
-    while (this.#isRunning) {
-      await sleep(this.#restMs * (0.5 + prng.float()));
-      const draw = prng.float();
-      await this.#record(prng.pick(this.#keys)!, draw < 0.5 ? "read" : draw < 0.9 ? "write" : "delete");
-    }
+    await sleep(this.#restMs * (0.5 + prng.float()));
+    const draw = prng.float();
+    await this.#record(prng.pick(this.#keys)!, draw < 0.5 ? "read" : draw < 0.9 ? "write" : "delete");
   }
 
   /** Makes one call and records it. Never rejects. */

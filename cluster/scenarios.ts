@@ -11,11 +11,11 @@ import { loadTarget } from "./load-target.ts";
 /** The length and load of a chaos scenario. */
 export interface ScenarioOptions {
   /** How many times the fault is injected. @default 10 */
-  readonly rounds?: number;
+  readonly rounds?: number | undefined;
   /** Calls a second. @default 2000 */
   readonly rate?: number;
   /** The number of keys that the load uses. @default 20000 */
-  readonly keys?: number;
+  readonly keys?: number | undefined;
   /** How long the load runs undisturbed before and after each fault, in milliseconds. @default 1500 */
   readonly calmMs?: number;
   readonly onProgress?: (line: string) => void;
@@ -105,7 +105,7 @@ export function pauseOne(
 export function rollingRestart(options: ScenarioOptions = {}): Promise<ScenarioResult> {
   return runRounds(
     "rolling restart with SIGTERM",
-    { rounds: NODES, ...options },
+    { ...options, rounds: options.rounds ?? NODES },
     {
       silenceMsMax: KILL_SILENCE_MS_MAX,
       isBackToBack: true,
@@ -122,7 +122,7 @@ export function rollingRestart(options: ScenarioOptions = {}): Promise<ScenarioR
 export function rollingKill(options: ScenarioOptions = {}): Promise<ScenarioResult> {
   return runRounds(
     "rolling SIGKILL, gated on /safez",
-    { rounds: NODES, ...options },
+    { ...options, rounds: options.rounds ?? NODES },
     {
       silenceMsMax: KILL_SILENCE_MS_MAX,
       isBackToBack: true,

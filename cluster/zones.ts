@@ -6,10 +6,10 @@
 // So many processes on one machine are slow, so the load is light and timings have no limits. The load
 // generator's own delay is reported, to distinguish a busy machine from a slow cluster.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { temporaryFolder } from "../src/benchmarks/leftovers.ts";
 import { LoadGenerator } from "../src/benchmarks/traffic/load-generator.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 import type { NodeHost } from "../src/local/state-directory.ts";
@@ -25,9 +25,9 @@ export interface ZonesOptions {
   /** The number of zones. It must be at least 3, so that two copies of each key survive a zone outage. */
   readonly zones: number;
   /** Calls a second. @default 30 */
-  readonly rate?: number;
+  readonly rate?: number | undefined;
   /** The number of keys that the load uses. @default 2000 */
-  readonly keys?: number;
+  readonly keys?: number | undefined;
   readonly onProgress?: (line: string) => void;
 }
 
@@ -45,11 +45,9 @@ export async function liveInZones(options: ZonesOptions): Promise<ScenarioResult
   const obstacle = HostNetwork.obstacle();
   if (obstacle !== undefined) throw new Error(`no hosts can be made: ${obstacle}`);
   const network = HostNetwork.create(nodes);
-  const root = mkdtempSync(join(tmpdir(), "ringhold-zones-"));
-  const removeRoot = (): void => rmSync(root, { recursive: true, force: true });
-  process.once("exit", removeRoot);
+  using folder = temporaryFolder("ringhold-zones-");
   try {
-    const secretFile = join(root, "secret");
+    const secretFile = join(folder.path, "secret");
     writeFileSync(secretFile, SECRET, { mode: 0o600 });
     const places = Array.from({ length: nodes }, (_, index) => placeOf(network, index + 1, zones));
     const firstCount = Math.floor((nodes * 4) / 5);
@@ -108,8 +106,6 @@ export async function liveInZones(options: ZonesOptions): Promise<ScenarioResult
     });
   } finally {
     network.remove();
-    process.off("exit", removeRoot);
-    removeRoot();
   }
 }
 

@@ -1,10 +1,6 @@
 // Starts three nodes for Redis clients.
 
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import type { Servers } from "../../src/benchmarks/peers/start-servers.ts";
-import { LocalCluster } from "../../src/local/local-cluster.ts";
+import { type Servers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 
 export const PORT_MODES = ["port", "port-unordered"] as const;
 export type PortMode = (typeof PORT_MODES)[number];
@@ -21,22 +17,7 @@ export async function startBehindPort(
   flags: readonly string[],
   command: string,
 ): Promise<Servers> {
-  const servers = await startWithPorts(mode === "port" ? flags : [...flags, "--redis-unordered"], command);
+  const all = mode === "port" ? flags : [...flags, "--redis-unordered"];
+  const servers = await startRingholdNodes(3, all, { redisBasePort: 0, command });
   return { ...servers, addresses: servers.addresses.slice(0, 1) };
-}
-
-/** `addresses` has the Redis port of each node. */
-export async function startWithPorts(nodeArguments: readonly string[], command: string): Promise<Servers> {
-  const cluster = await LocalCluster.start({
-    ...{ nodes: 3, basePort: 0, redisBasePort: 0, command },
-    stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-bench-")),
-    nodeArguments,
-  });
-  await cluster.untilSafe();
-  const nodes = cluster.nodes();
-  return {
-    addresses: nodes.map(({ redisAddress }) => redisAddress!),
-    pids: nodes.map(({ pid }) => pid!),
-    stop: () => cluster.destroy(),
-  };
 }

@@ -54,11 +54,12 @@ export async function runWorkload(
     warmupMs: startMs,
     measureMs: phaseMs + killMs,
   };
-  const { addresses, pids, stop } = await startServers({ checkout, portMode });
+  await using servers = await startServers({ checkout, portMode });
+  const { addresses, pids } = servers;
   const target: TargetSpec =
     checkout === undefined || portMode !== undefined
-      ? { client: "ioredis+auto", isStandalone: true, addresses, pids, ttlMs: TTL_MS }
-      : { client: "ringhold", checkout, addresses, pids, ttlMs: TTL_MS };
+      ? { client: "ioredis+auto", isStandalone: true, addresses, ttlMs: TTL_MS }
+      : { client: "ringhold", checkout, addresses, ttlMs: TTL_MS };
   // The system forgets the CPU time of a process that has ended.
   let killedMicros = 0;
   const kill = (): Promise<void> => {
@@ -66,23 +67,19 @@ export async function runWorkload(
     process.kill(pids[1]!, "SIGKILL");
     return sleep(killMs);
   };
-  try {
-    await fillKeys({ target, work });
-    return await measurePhases(
-      { target: { ...target, timeoutMs: TIMEOUT_MS }, work },
-      { start: () => sleep(startMs), steady: () => sleep(phaseMs), kill },
-      () => cpuMicrosOf(pids) + killedMicros,
-    );
-  } finally {
-    await stop();
-  }
+  await fillKeys({ target, work });
+  return await measurePhases(
+    { target: { ...target, timeoutMs: TIMEOUT_MS }, work },
+    { start: () => sleep(startMs), steady: () => sleep(phaseMs), kill },
+    () => cpuMicrosOf(pids) + killedMicros,
+  );
 }
 
 function startServers({ checkout, portMode }: Subject): Promise<Servers> {
   if (checkout === undefined) return startReplicatedRedis(2);
   const [flags, command] = [["--memory", "1gb"], commandOf(checkout)];
   return portMode === undefined
-    ? startRingholdNodes(3, flags, command)
+    ? startRingholdNodes(3, flags, { command })
     : startBehindPort(portMode, flags, command);
 }
 

@@ -1,5 +1,7 @@
 // Compares the rate and processor time of one side with Valkey's, in a closed loop and in warm code.
 
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
+import type { Sample } from "../../src/benchmarks/load/measurement.ts";
 import { alternate, type OwnSide, type Runs } from "./method.ts";
 import { type WarmUp, warmUp } from "./warm-up.ts";
 
@@ -49,6 +51,27 @@ interface Plan {
   readonly turn: Load;
   /** The length of a step of the warm-up. */
   readonly stepMs: Readonly<Record<keyof Applications, number>>;
+}
+
+/**
+ * Returns the figures of a run, with the processor time of the servers in it.
+ *
+ * @param appPid The application's process, unless it is the one that makes the calls.
+ */
+export async function measureTurn(
+  run: () => Promise<Sample>,
+  pids: readonly number[],
+  appPid?: number,
+): Promise<Turn> {
+  const appPids = appPid === undefined ? [] : [appPid];
+  const [serverMicros, appMicros] = [cpuMicrosOf(pids), cpuMicrosOf(appPids)];
+  const { calls, operations, elapsedMs, cpuMicros } = await run();
+  return {
+    rate: (1_000 * operations) / elapsedMs,
+    appMicros: (appPid === undefined ? cpuMicros : cpuMicrosOf(appPids) - appMicros) / operations,
+    serverMicros: (cpuMicrosOf(pids) - serverMicros) / operations,
+    failed: calls - operations,
+  };
 }
 
 /** Warms up the applications, and then lets them take turns. Returns a comparison for each of `own`. */

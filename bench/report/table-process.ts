@@ -1,9 +1,8 @@
 // Measures one table in a process group of its own. A table that crashes or hangs then leaves no server
 // behind, and none inherits another's heap, JIT state or CPU affinity.
 
-import { fork } from "node:child_process";
-import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import { serveParent, startChild } from "../../src/benchmarks/child.ts";
 import type { Method } from "./method.ts";
 import type { Table, TableName } from "./table.ts";
 
@@ -36,30 +35,28 @@ export interface Outcome {
 
 /** Returns the measured table. @throws {Error} if its process crashes or hangs */
 export async function measureInProcess(name: TableName, method: Method): Promise<Outcome> {
-  const child = fork(FILE, [name, JSON.stringify(method)], {
+  const child = startChild<{ measure: typeof measure }>(FILE, {
     detached: true,
     timeout: TABLE_MS_MAX,
     killSignal: "SIGKILL",
     stdio: ["ignore", "pipe", "inherit", "ipc"],
   });
-  const exited = once(child, "exit");
-  const watchdog = setTimeout(() => child.kill("SIGKILL"), SILENCE_MS_MAX);
-  child.stdout?.on("data", (text: Buffer) => {
+  child.process.once("exit", () => killGroup(child.process.pid!)); // it has run, so it has a pid
+  const watchdog = setTimeout(() => child.stop(), SILENCE_MS_MAX);
+  child.process.stdout?.on("data", (text: Buffer) => {
     watchdog.refresh();
     process.stdout.write(text);
   });
   try {
-    return await Promise.race([
-      once(child, "message").then(([outcome]) => outcome as Outcome),
-      exited.then(([code, signal]) =>
-        Promise.reject(new Error(`The table ${name} ended with ${signal ?? code}`)),
-      ),
-    ]);
+    return await child.ask("measure", name, method);
   } finally {
     clearTimeout(watchdog);
-    if (child.pid !== undefined) killGroup(child.pid);
-    await exited;
+    await child.stop();
   }
+}
+
+async function measure(name: TableName, method: Method): Promise<Outcome> {
+  return { table: await (await MODULES[name]()).measure(method), isComplete: !process.exitCode };
 }
 
 function killGroup(leader: number): void {
@@ -73,8 +70,5 @@ function killGroup(leader: number): void {
 if (process.argv[1] === FILE) {
   // Ctrl-C reaches only the parent's group.
   process.once("disconnect", () => killGroup(process.pid));
-  const [name, method = ""] = process.argv.slice(2);
-  const { measure } = await MODULES[name as TableName]();
-  const outcome: Outcome = { table: await measure(JSON.parse(method)), isComplete: !process.exitCode };
-  process.send?.(outcome);
+  serveParent({ measure });
 }

@@ -4,31 +4,24 @@
 import dns from "node:dns";
 import { readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
+import { serveParent } from "../../src/benchmarks/child.ts";
 import { CacheError, type EmbeddedNode, startNode } from "../../src/index.ts";
-import { type Call, type Launch, type Outcome, type Request, SERVICE_NAME, START_ID } from "./messages.ts";
+import { type Application, type Call, type Launch, type Outcome, SERVICE_NAME } from "./messages.ts";
 
 const UNMEASURED = { timeout: 60_000 };
 
-async function main({ options, hostsFile }: Launch): Promise<void> {
-  process.on("disconnect", () => process.exit(1));
+/** The node, from its start until SIGTERM. */
+let serving: EmbeddedNode | undefined;
+
+async function start({ options, hostsFile }: Launch): Promise<void> {
   resolveServiceFrom(hostsFile);
-  const starting = startNode({ logLevel: "info", ...options });
-  const started = await outcomeOf(starting.then(() => undefined));
-  if (started.kind === "failed") {
-    await reply(START_ID, started);
-    process.exit(1);
-  }
-  const node = await starting;
-  let isStopping = false;
-  let lastReply = reply(START_ID, started);
-  process.on("message", async ({ id, call }: Request) => {
-    lastReply = reply(id, isStopping ? { kind: "refused" } : await outcomeOf(perform(node, call)));
-  });
+  const node = await startNode({ logLevel: "info", ...options });
+  serving = node;
   process.once("SIGTERM", async () => {
-    isStopping = true;
+    serving = undefined;
     await node.stop();
-    await lastReply;
-    process.exit(0);
+    // Once this empty message is written, so are the last replies.
+    setImmediate(() => process.send?.([], undefined, undefined, () => process.exit(0)));
   });
 }
 
@@ -72,13 +65,16 @@ async function outcomeOf(work: Promise<unknown>): Promise<Outcome> {
   try {
     return { kind: "done", value: await work };
   } catch (error) {
-    if (!(error instanceof CacheError)) throw error;
+    if (!(error instanceof CacheError)) {
+      // Any other error is a bug, and must count as a crash instead of a failed call.
+      console.error(error);
+      process.exit(1);
+    }
     return { kind: "failed", error: `${error.code}: ${error.message}`, applied: error.applied ?? "maybe" };
   }
 }
 
-function reply(id: number, outcome: Outcome): Promise<unknown> {
-  return new Promise((resolve) => process.send?.({ id, outcome }, undefined, undefined, resolve));
-}
-
-await main(JSON.parse(process.argv[2] ?? "") as Launch);
+serveParent({
+  start: (launch) => outcomeOf(start(launch)),
+  call: async (call) => (serving === undefined ? { kind: "refused" } : outcomeOf(perform(serving, call))),
+} satisfies Application);

@@ -5,8 +5,9 @@ import cluster from "node:cluster";
 import { extname } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { Child } from "../../src/benchmarks/child.ts";
 import type { NodeOptions, NodeStatus } from "../../src/index.ts";
-import { type Call, type Launch, type Outcome, type Reply, START_ID } from "./messages.ts";
+import type { Application, Call, Launch, Outcome } from "./messages.ts";
 
 /** The timeout for any start, call, stop or rebalancing. It is so long that only a hang can exceed it. */
 export const PATIENCE_MS = 120_000;
@@ -28,26 +29,22 @@ export class Instance {
   /** Resolves to the exit code, or to the signal that ended the process. */
   readonly ended: Promise<number | string>;
   readonly #process: ChildProcess;
-  readonly #pending = new Map<number, (outcome: Outcome) => void>();
-  #lastId = START_ID;
+  readonly #child: Child<Application>;
   /** Whether `startNode` has resolved. */
   isReady = false;
 
   constructor({ options, hostsFile, isWorker, onLog }: InstanceOptions) {
     this.options = options;
-    this.#process = spawnApplication({ options, hostsFile }, isWorker);
+    this.#process = spawnApplication(isWorker);
+    this.#child = new Child(this.#process);
+    this.ended = this.#child.ended;
     this.#process.on("error", (error) => onLog(`${options.listen}: ${error.message}`));
-    this.#process.on("message", ({ id, outcome }: Reply) => this.#pending.get(id)?.(outcome));
     if (this.#process.stderr !== null) createInterface(this.#process.stderr).on("line", onLog);
-    this.started = this.#outcomeOf(START_ID).then((outcome) => {
+    this.started = outcomeOf(this.#child.ask("start", { options, hostsFile })).then((outcome) => {
       this.isReady = outcome.kind === "done";
+      // As an application that cannot start its node would.
+      if (!this.isReady) this.#process.kill("SIGKILL");
       return outcome;
-    });
-    this.ended = new Promise((resolve) => {
-      this.#process.once("close", (code, signal) => {
-        for (const settle of this.#pending.values()) settle(unanswered("the process ended"));
-        resolve(code ?? String(signal));
-      });
     });
   }
 
@@ -58,9 +55,7 @@ export class Instance {
   /** Sends a cache call to the application process, and resolves to its outcome. Never rejects. */
   call(call: Call): Promise<Outcome> {
     if (!this.#process.connected) return Promise.resolve({ kind: "refused" });
-    const id = ++this.#lastId;
-    this.#process.send({ id, call });
-    return this.#outcomeOf(id);
+    return outcomeOf(this.#child.ask("call", call));
   }
 
   /** Returns the result of a call. @throws {Error} if the call fails */
@@ -81,35 +76,30 @@ export class Instance {
     const timer = setTimeout(() => this.#process.kill("SIGKILL"), PATIENCE_MS);
     return this.ended.finally(() => clearTimeout(timer));
   }
-
-  #outcomeOf(id: number): Promise<Outcome> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => settle(unanswered("the process did not answer")), PATIENCE_MS);
-      const settle = (outcome: Outcome): void => {
-        clearTimeout(timer);
-        this.#pending.delete(id);
-        resolve(outcome);
-      };
-      this.#pending.set(id, settle);
-    });
-  }
 }
 
-function spawnApplication(launch: Launch, isWorker: boolean): ChildProcess {
-  const args = [JSON.stringify(launch)];
+function spawnApplication(isWorker: boolean): ChildProcess {
   const execArgv = EXTENSION === ".ts" ? ["--import", "tsx"] : [];
-  // Use "advanced" IPC serialization, because JSON would turn a cache miss (`undefined`) into `null`.
   const settings = {
     execArgv,
     serialization: "advanced" as const,
     stdio: ["ignore", "ignore", "pipe", "ipc"],
   };
-  if (!isWorker) return fork(PROGRAM, args, settings as Parameters<typeof fork>[2]);
-  cluster.setupPrimary({ ...settings, exec: PROGRAM, args });
+  if (!isWorker) return fork(PROGRAM, [], settings as Parameters<typeof fork>[2]);
+  cluster.setupPrimary({ ...settings, exec: PROGRAM, args: [] });
   // Ignore the worker's error events: they duplicate those of its process, which are already logged.
   return cluster.fork().on("error", () => {}).process;
 }
 
-function unanswered(error: string): Outcome {
-  return { kind: "failed", error, applied: "maybe" };
+/** A call that the process does not answer, or not in time, may have been applied. */
+async function outcomeOf(answer: Promise<Outcome>): Promise<Outcome> {
+  const late = new Promise<never>((_, reject) => {
+    const timer = setTimeout(reject, PATIENCE_MS, new Error("The process did not answer"));
+    answer.finally(() => clearTimeout(timer)).catch(reject);
+  });
+  return Promise.race([answer, late]).catch(({ message }: Error) => ({
+    kind: "failed",
+    error: message,
+    applied: "maybe",
+  }));
 }

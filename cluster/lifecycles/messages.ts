@@ -5,7 +5,7 @@ import type { Applied, NodeOptions } from "../../src/index.ts";
 /** The DNS name of all running instances, like a headless service in Kubernetes. */
 export const SERVICE_NAME = "cache.test";
 
-/** The application's only command-line argument, as JSON. */
+/** What the application is started with. */
 export interface Launch {
   readonly options: NodeOptions;
   /** A JSON file with the IP addresses of {@link SERVICE_NAME}. */
@@ -26,15 +26,7 @@ export type Outcome =
   | { readonly kind: "failed"; readonly error: string; readonly applied: Applied }
   | { readonly kind: "refused" };
 
-export interface Request {
-  readonly id: number;
-  readonly call: Call;
-}
-
-export interface Reply {
-  readonly id: number;
-  readonly outcome: Outcome;
-}
-
-/** The ID of the reply that reports the outcome of `startNode`. */
-export const START_ID = 0;
+export type Application = {
+  start(launch: Launch): Promise<Outcome>;
+  call(call: Call): Promise<Outcome>;
+};

@@ -3,9 +3,9 @@
 //
 // Each 127.0.0.x address represents a machine. Linux has all these addresses; macOS needs an alias for each.
 
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryFolder } from "../../src/benchmarks/leftovers.ts";
 import type { NodeOptions, NodeStatus } from "../../src/index.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { Instance } from "./instance.ts";
@@ -18,7 +18,7 @@ export class Platform {
   /** The ports that every simulated machine uses. Nodes join the cluster through the first one. */
   readonly ports: readonly number[];
   /** A temporary folder, which is removed when the scenario ends. */
-  readonly folder = mkdtempSync(join(tmpdir(), "ringhold-lifecycle-"));
+  readonly folder: string;
   /** The nodes' logs and the platform's actions, in order of arrival. */
   readonly log: string[] = [];
   /** Starts that failed, and processes that crashed without being killed. */
@@ -26,7 +26,7 @@ export class Platform {
   startMsMax = 0;
   stopMsMax = 0;
   readonly #overrides: NodeOptions;
-  readonly #hostsFile = join(this.folder, "hosts.json");
+  readonly #hostsFile: string;
   readonly #all: Instance[] = [];
   /** The instances that have neither exited nor been sent a stop signal. */
   readonly #running = new Set<Instance>();
@@ -34,22 +34,19 @@ export class Platform {
 
   /** Runs `use` with a new platform, and then kills its instances and removes its folder. */
   static async with<T>(overrides: NodeOptions, use: (platform: Platform) => Promise<T>): Promise<T> {
-    const platform = new Platform(await findFreePorts(PORT_COUNT), overrides);
-    const removeFolder = (): void => rmSync(platform.folder, { recursive: true, force: true, maxRetries: 3 });
-    // Turn Ctrl-C into a normal exit, so that the exit handler removes the temporary folder.
-    const onInterrupt = (): void => process.exit(130);
-    process.once("exit", removeFolder).once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
+    using folder = temporaryFolder("ringhold-lifecycle-");
+    const platform = new Platform(await findFreePorts(PORT_COUNT), overrides, folder.path);
     try {
       return await use(platform);
     } finally {
       await platform.kill(platform.#all);
-      process.off("exit", removeFolder).off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);
-      removeFolder();
     }
   }
 
-  private constructor(ports: readonly number[], overrides: NodeOptions) {
+  private constructor(ports: readonly number[], overrides: NodeOptions, folder: string) {
     this.ports = ports;
+    this.folder = folder;
+    this.#hostsFile = join(folder, "hosts.json");
     this.#overrides = overrides;
   }
 

@@ -3,7 +3,7 @@
 // crash may lose a key but must never bring back an old value.
 
 import { Prng } from "../../src/base/hashing/prng.ts";
-import { PacedLoad } from "../../src/benchmarks/traffic/paced-load.ts";
+import { LoadDriver } from "../../src/benchmarks/load/load-driver.ts";
 import { Ledger, ledgerValue } from "../../src/benchmarks/traffic/write-ledger.ts";
 import type { Instance } from "./instance.ts";
 import type { Call, Outcome } from "./messages.ts";
@@ -30,7 +30,7 @@ export class Traffic {
   readonly #prng = new Prng(1);
   /** The keys with a write in flight. The ledger that checks reads supports only one such write per key. */
   readonly #keysInFlight = new Set<string>();
-  #load: PacedLoad | undefined;
+  #load: LoadDriver | undefined;
 
   constructor(platform: Platform) {
     this.#platform = platform;
@@ -44,9 +44,8 @@ export class Traffic {
     );
     await this.#anyInstance().resultOf({ kind: "fill", entries });
     for (const write of writes) this.#ledger.settle(write, "acknowledged");
-    this.#load = new PacedLoad({ rate: RATE }, () =>
-      this.#platform.serving().length === 0 ? undefined : this.#callOnce(),
-    );
+    const make = async (): Promise<unknown> => this.#platform.serving().length > 0 && this.#callOnce();
+    this.#load = new LoadDriver({ rate: RATE, make });
   }
 
   async stop(): Promise<void> {

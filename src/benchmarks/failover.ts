@@ -8,24 +8,15 @@
 // Run with `npm run bench -- failover` or `ringhold bench failover`. `--quick` skips the slow 15 s case.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
-import { Histogram } from "../base/structures/histogram.ts";
 import { formatDuration } from "../base/text/units.ts";
-import {
-  parsePositive,
-  parsePositiveInteger,
-  parseReplicas,
-  parseSecondsAsMs,
-  parseSize,
-  runBenchmark,
-  tell,
-} from "./arguments.ts";
-import type { Target, TargetSpec } from "./load/client-interface.ts";
-import { openTarget, whyClientUnavailable } from "./load/clients.ts";
+import type { TargetSpec } from "./load/client-interface.ts";
+import { whyPackageUnavailable } from "./load/client-packages.ts";
+import { openTarget } from "./load/clients.ts";
+import { LoadDriver } from "./load/load-driver.ts";
+import { summarize } from "./load/measurement.ts";
 import { findRedis, NO_REDIS } from "./peers/find-redis-server.ts";
 import { type Servers, startRedisCluster, startRingholdNodes } from "./peers/start-servers.ts";
-import { PacedLoad } from "./traffic/paced-load.ts";
-import { FAILOVER_USAGE } from "./usage.ts";
+import { tell } from "./progress.ts";
 
 /** Errors and latency of the calls that ended after the kill. */
 export interface FailoverResult {
@@ -67,7 +58,7 @@ export async function measureFailover(
   servers: Servers,
   options: Traffic & {
     readonly client: TargetSpec["client"];
-    /** Whether ioredis connects to the first server only. @default false */
+    /** Whether a Redis client connects to the first server only. @default false */
     readonly isStandalone?: boolean;
     readonly victim: number;
     /** @default 6000 */
@@ -75,68 +66,32 @@ export async function measureFailover(
     readonly watchMs: number;
   },
 ): Promise<FailoverResult> {
-  const { addresses, pids } = servers;
-  const { client, isStandalone = false, timeoutMs = 5_000 } = options;
-  const target = await openTarget({ client, isStandalone, addresses, pids, timeoutMs });
-  const load = new Load(target, options);
-  const paced = new PacedLoad(options, (dueMs, index) => load.call(index, dueMs));
-  await sleep(options.warmUpMs ?? WARM_UP_MS);
-  const killedMs = performance.now();
-  load.killedMs = killedMs;
-  const wasOverloaded = killedMs - load.lastTroubleMs < CALM_MS_MIN;
-  process.kill(pids[options.victim]!, "SIGKILL");
-  await sleep(options.watchMs);
-  await paced.stop();
-  await target.close();
-  const { histogram, failed, lastTroubleMs, warmUp } = load;
-  return {
-    name,
-    calls: histogram.count,
-    failed,
-    disturbedMs: Math.max(0, lastTroubleMs - killedMs),
-    p50Ms: histogram.percentileMs(50),
-    p999Ms: histogram.percentileMs(99.9),
-    maxMs: histogram.maxMs,
-    warmUp,
-    wasOverloaded,
+  const { client, isStandalone = false, timeoutMs = 5_000, keys = Number.POSITIVE_INFINITY } = options;
+  const target = await openTarget({ client, isStandalone, addresses: servers.addresses, timeoutMs });
+  const value = "x".repeat(options.valueBytes ?? 5);
+  let lastTroubleMs = Number.NEGATIVE_INFINITY;
+  // Alternates between a set and a get of that key.
+  const make = async (index: number, dueMs: number): Promise<void> => {
+    const key = `failover:${(index >> 1) % keys}`;
+    await (index % 2 === 0 ? target.set(key, value) : target.get(key)).catch((error: unknown) => {
+      lastTroubleMs = performance.now();
+      throw error;
+    });
+    if (performance.now() - dueMs > UNDISTURBED_MS_MAX) lastTroubleMs = performance.now();
   };
-}
-
-/** Alternates between a set and a get of that key, and records the calls that end after the kill. */
-class Load {
-  readonly #target: Target;
-  readonly #keys: number;
-  readonly #value: string;
-  readonly histogram = new Histogram();
-  readonly warmUp = { calls: 0, failed: 0 };
-  failed = 0;
-  killedMs = Number.POSITIVE_INFINITY;
-  lastTroubleMs = Number.NEGATIVE_INFINITY;
-
-  constructor(target: Target, { keys = Number.POSITIVE_INFINITY, valueBytes = 5 }: Traffic) {
-    this.#target = target;
-    this.#keys = keys;
-    this.#value = "x".repeat(valueBytes);
-  }
-
-  async call(number: number, dueMs: number): Promise<void> {
-    const key = `failover:${(number >> 1) % this.#keys}`;
-    let hasFailed = false;
-    try {
-      await (number % 2 === 0 ? this.#target.set(key, this.#value) : this.#target.get(key));
-    } catch {
-      hasFailed = true;
-    }
-    const endMs = performance.now();
-    if (hasFailed || endMs - dueMs > UNDISTURBED_MS_MAX) this.lastTroubleMs = endMs;
-    if (endMs < this.killedMs) {
-      this.warmUp.calls++;
-      if (hasFailed) this.warmUp.failed++;
-      return;
-    }
-    this.histogram.record(endMs - dueMs);
-    if (hasFailed) this.failed++;
-  }
+  const load = new LoadDriver({ rate: options.rate, make });
+  await sleep(options.warmUpMs ?? WARM_UP_MS);
+  const before = load.sample();
+  const killedMs = performance.now();
+  const wasOverloaded = killedMs - lastTroubleMs < CALM_MS_MIN;
+  process.kill(servers.pids[options.victim]!, "SIGKILL");
+  await sleep(options.watchMs);
+  const after = await load.stop();
+  await target.close();
+  const { wrong: failed, p50Ms, p999Ms, maxMs } = summarize([after]);
+  const disturbedMs = Math.max(0, lastTroubleMs - killedMs);
+  const warmUp = { calls: before.calls, failed: before.calls - before.operations };
+  return { name, calls: after.calls, failed, disturbedMs, p50Ms, p999Ms, maxMs, warmUp, wasOverloaded };
 }
 
 function report(result: FailoverResult): void {
@@ -149,55 +104,23 @@ function report(result: FailoverResult): void {
   process.stdout.write(`${result.name.padEnd(50)} ${facts.join("; ")}\n`);
 }
 
-interface Settings {
-  readonly traffic: Traffic & { readonly timeoutMs: number };
+interface Settings extends Traffic {
+  readonly timeoutMs: number;
   readonly replicas: number;
   readonly quick: boolean;
-  readonly only: string;
+  readonly only: "ringhold" | "redis" | undefined;
 }
 
-function readSettings(args: readonly string[]): Settings | undefined {
-  const options = {
-    rate: { type: "string", default: "2000" },
-    keys: { type: "string" },
-    "value-bytes": { type: "string", default: "5" },
-    replicas: { type: "string" },
-    timeout: { type: "string", default: "5" },
-    quick: { type: "boolean", default: false },
-    only: { type: "string", default: "" },
-    help: { type: "boolean", default: false },
-  } as const;
-  const { values } = parseArgs({ args: [...args], options });
-  if (values.help) return undefined;
-  const traffic = {
-    rate: parsePositive("rate", values.rate),
-    keys: values.keys === undefined ? undefined : parsePositiveInteger("keys", values.keys),
-    valueBytes: parseSize("value-bytes", values["value-bytes"]),
-    timeoutMs: Math.ceil(parseSecondsAsMs("timeout", values.timeout)),
-  };
-  if (!["", "ringhold", "redis"].includes(values.only))
-    throw new Error(`--only must be ringhold or redis, received ${values.only}`);
-  return { ...values, traffic, replicas: parseReplicas(values.replicas) };
-}
-
-/** Runs `ringhold bench failover`, and returns the exit code. */
-export function runFailover(args: readonly string[]): Promise<number> {
-  return runBenchmark({ help: FAILOVER_USAGE, read: readSettings, run: compare }, args);
-}
-
-async function compare({ traffic, replicas, quick, only }: Settings): Promise<void> {
+/** Runs `ringhold bench failover`. */
+export async function runFailover({ replicas, quick, only, ...traffic }: Settings): Promise<void> {
   const program = only === "ringhold" ? undefined : findRedis();
-  const obstacle = program === undefined ? NO_REDIS : whyClientUnavailable("ioredis");
-  if (only === "" && obstacle !== undefined) tell(`Redis Cluster will be skipped: ${obstacle}`);
+  const obstacle = program === undefined ? NO_REDIS : whyPackageUnavailable("ioredis");
+  if (only === undefined && obstacle !== undefined) tell(`Redis Cluster will be skipped: ${obstacle}`);
   tell(`A call counts as failed after ${formatDuration(traffic.timeoutMs)} (--timeout).`);
   if (only !== "redis") {
-    const ringhold = await startRingholdNodes(3, ["--replicas", `${replicas}`]);
-    try {
-      const options = { client: "ringhold", victim: 1, ...traffic, watchMs: 8_000 } as const;
-      report(await measureFailover("ringhold, 3 nodes", ringhold, options));
-    } finally {
-      await ringhold.stop();
-    }
+    await using ringhold = await startRingholdNodes(3, ["--replicas", `${replicas}`]);
+    const options = { client: "ringhold", victim: 1, ...traffic, watchMs: 8_000 } as const;
+    report(await measureFailover("ringhold, 3 nodes", ringhold, options));
   }
   if (only === "ringhold") return;
   if (program === undefined || obstacle !== undefined) {
@@ -205,18 +128,9 @@ async function compare({ traffic, replicas, quick, only }: Settings): Promise<vo
     return;
   }
   for (const nodeTimeoutMs of quick ? [2_000] : [2_000, 15_000]) {
-    const redis = await startRedisCluster(1, ["--cluster-node-timeout", `${nodeTimeoutMs}`]);
-    try {
-      const options = { client: "ioredis", victim: 0, ...traffic, watchMs: nodeTimeoutMs + 10_000 } as const;
-      report(
-        await measureFailover(
-          `ioredis, ${program.title}, 3 + 3, node timeout ${nodeTimeoutMs / 1_000} s`,
-          redis,
-          options,
-        ),
-      );
-    } finally {
-      await redis.stop();
-    }
+    await using redis = await startRedisCluster(nodeTimeoutMs);
+    const name = `ioredis, ${program.title}, 3 + 3, node timeout ${nodeTimeoutMs / 1_000} s`;
+    const options = { client: "ioredis", victim: 0, ...traffic, watchMs: nodeTimeoutMs + 10_000 } as const;
+    report(await measureFailover(name, redis, options));
   }
 }

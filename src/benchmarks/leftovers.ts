@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ignoreError } from "../io/network/ignore-socket-error.ts";
 
-export interface TemporaryFolder {
+export interface TemporaryFolder extends Disposable {
   readonly path: string;
   remove(): void;
 }
@@ -25,10 +25,10 @@ export function temporaryFolder(prefix: string): TemporaryFolder {
   const path = mkdtempSync(join(tmpdir(), prefix));
   const cancel = runAfterExit("rm", "-rf", "--", path);
   const remove = (): void => {
-    rmSync(path, { recursive: true, force: true });
+    rmSync(path, { recursive: true, force: true, maxRetries: 3 });
     cancel();
   };
-  return { path, remove };
+  return { path, remove, [Symbol.dispose]: remove };
 }
 
 /** Runs the command when this process has ended, unless the returned function is called before. */

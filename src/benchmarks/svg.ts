@@ -1,7 +1,7 @@
 // What the benchmarks' SVG charts share: escaping, the document around them, and writing it to a file.
 
 import { writeFileSync } from "node:fs";
-import { tell } from "./arguments.ts";
+import { tell } from "./progress.ts";
 
 interface Frame {
   readonly title: string;

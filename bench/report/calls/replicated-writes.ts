@@ -2,12 +2,10 @@
 // cheapest way for a client: the writes of one turn of the event loop share a pipeline and one `WAIT`.
 
 import type { Redis } from "ioredis6";
-
-export type Command = readonly [name: string, ...args: (string | number)[]];
-export type Send = (command: Command) => Promise<unknown>;
+import type { Send } from "../../../src/benchmarks/load/client-interface.ts";
 
 interface Write {
-  readonly command: Command;
+  readonly command: Parameters<Send>[0];
   resolve(reply: unknown): void;
   reject(error: unknown): void;
 }

@@ -2,11 +2,11 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { startChild } from "../../../src/benchmarks/child.ts";
+import { drive } from "../../../src/benchmarks/load/load-driver.ts";
 import { findFreePorts } from "../../../src/local/free-port.ts";
 import { packageFolder } from "../../../src/local/package-folder.ts";
-import { callBackToBack } from "../call-back-to-back.ts";
-import { startChild } from "../child.ts";
-import type { Application } from "../comparison.ts";
+import { type Application, measureTurn } from "../comparison.ts";
 import type { Side } from "../method.ts";
 import { startServers } from "../servers.ts";
 import { backgroundPids } from "./background-pids.ts";
@@ -33,14 +33,16 @@ export async function startApplication(side: Side | "local"): Promise<Applicatio
     redisAddress: side === "Ringhold" ? undefined : address,
   };
   const where = address === undefined ? { RINGHOLD_CLUSTER: LOCAL_CACHE } : { RINGHOLD_URL: address };
-  const child = await startChild(new URL("./server.js", import.meta.url), plan, {
+  const child = startChild<{ listen(plan: ServerPlan): void }>(new URL("./server.js", import.meta.url), {
     env: { NODE_PATH: LIBRARIES, ...where },
   });
+  await child.ask("listen", plan);
   const visitors = new Visitors(port);
   await visitors.logIn();
   const pids = servers?.pids ?? backgroundPids(LOCAL_CACHE);
   return {
-    ask: (load) => callBackToBack({ ...load, pids, appPid: child.pid, make: () => visitors.browse() }),
+    ask: (load) =>
+      measureTurn(() => drive({ ...load, make: () => visitors.browse() }), pids, child.process.pid),
     async stop() {
       await child.stop();
       if (servers !== undefined) return servers.stop();

@@ -1,10 +1,11 @@
 // The application of the `express` table. Each request passes express-rate-limit and express-session, and
 // makes three cached queries. Every store is set up as its manual shows.
 
+import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { createRequire } from "node:module";
+import { serveParent } from "../../../src/benchmarks/child.ts";
 import type * as Ringhold from "../../../src/index.ts";
-import { serveParent } from "../child.ts";
 
 export interface ServerPlan {
   readonly port: number;
@@ -28,7 +29,6 @@ interface Response {
   json(body: unknown): void;
 }
 
-const plan = JSON.parse(process.argv[2]!) as ServerPlan;
 // NODE_PATH has the libraries.
 const require = createRequire(import.meta.url);
 
@@ -59,7 +59,7 @@ async function openRedis(address: string): Promise<Stores> {
   };
 }
 
-async function openRinghold(): Promise<Stores> {
+async function openRinghold(plan: ServerPlan): Promise<Stores> {
   const { createCache } = require("ringhold") as typeof Ringhold;
   const cache = await createCache();
   const queries = plan.isNear ? cache.view("query:", { near: true }) : cache;
@@ -70,36 +70,41 @@ async function openRinghold(): Promise<Stores> {
   };
 }
 
-const { sessions, limits, cached } = await (plan.redisAddress
-  ? openRedis(plan.redisAddress)
-  : openRinghold());
-const userOf = (request: Request): unknown => request.headers["x-user"];
-const cookie = { maxAge: 86_400_000 };
-require("express")()
-  .use(
-    require("express-rate-limit").rateLimit({
-      windowMs: 60_000,
-      limit: 1e6,
-      store: limits,
-      keyGenerator: userOf,
-    }),
-  )
-  .use(
-    require("express-session")({
-      store: sessions,
-      secret: "bench",
-      resave: false,
-      saveUninitialized: false,
-      cookie,
-    }),
-  )
-  .get("/login", (request: Request, response: Response) => {
-    request.session.user = { id: userOf(request), token: "x".repeat(800) };
-    response.json([]);
-  })
-  .get("/:id", async ({ session, params: { id } }: Request, response: Response) => {
-    const menu = await cached("menu");
-    const list = await cached(`list:${Number(id) % 20}`);
-    response.json([session.user.id, menu.length, list.length, await cached(`product:${id}`)]);
-  })
-  .listen(plan.port, "127.0.0.1", () => serveParent());
+async function listen(plan: ServerPlan): Promise<void> {
+  const { sessions, limits, cached } = await (plan.redisAddress
+    ? openRedis(plan.redisAddress)
+    : openRinghold(plan));
+  const userOf = (request: Request): unknown => request.headers["x-user"];
+  const cookie = { maxAge: 86_400_000 };
+  const server = require("express")()
+    .use(
+      require("express-rate-limit").rateLimit({
+        windowMs: 60_000,
+        limit: 1e6,
+        store: limits,
+        keyGenerator: userOf,
+      }),
+    )
+    .use(
+      require("express-session")({
+        store: sessions,
+        secret: "bench",
+        resave: false,
+        saveUninitialized: false,
+        cookie,
+      }),
+    )
+    .get("/login", (request: Request, response: Response) => {
+      request.session.user = { id: userOf(request), token: "x".repeat(800) };
+      response.json([]);
+    })
+    .get("/:id", async ({ session, params: { id } }: Request, response: Response) => {
+      const menu = await cached("menu");
+      const list = await cached(`list:${Number(id) % 20}`);
+      response.json([session.user.id, menu.length, list.length, await cached(`product:${id}`)]);
+    })
+    .listen(plan.port, "127.0.0.1");
+  await once(server, "listening");
+}
+
+serveParent({ listen });

@@ -2,11 +2,12 @@
 // makes the same promise: it has two replicas, and a write returns once one of them has it.
 
 import { countOf } from "../../../src/base/text/text-table.ts";
+import type { TargetSpec } from "../../../src/benchmarks/load/client-interface.ts";
 import type { Servers } from "../../../src/benchmarks/peers/start-servers.ts";
 import { startReplicatedRedis } from "../../production/replicated-redis.ts";
-import { startCaller } from "../calls/caller.ts";
-import type { ClientName, Workload } from "../calls/clients.ts";
-import { type Comparison, compare } from "../comparison.ts";
+import { startCaller } from "../caller.ts";
+import type { Workload } from "../calls/workloads.ts";
+import { type Application, type Comparison, compare, measureTurn } from "../comparison.ts";
 import { costSummary, costTable } from "../cost-table.ts";
 import { type Method, OWN_SIDES, type OwnSide } from "../method.ts";
 import { startServers } from "../servers.ts";
@@ -21,8 +22,7 @@ const HEAD_START_MS = 2_000;
 interface Row extends Workload {
   readonly callers: number;
   readonly detail?: string;
-  readonly client?: ClientName;
-  readonly peerClient?: ClientName;
+  readonly isNear?: boolean;
   readonly isAtPort?: boolean;
   /** Whether the SDK also makes the calls with `write: "async"`, in the same rounds. */
   readonly hasAsync?: boolean;
@@ -46,13 +46,7 @@ const ROWS: readonly Row[] = [
   { operation: "rateLimit", callers: 64, detail: " or a Lua script", isAtPort: true },
   { operation: "getOrSet", callers: 64, detail: ", a miss" },
   { operation: "lock", callers: 64, detail: " and release" },
-  {
-    operation: "get",
-    callers: 64,
-    detail: ", near cache",
-    client: "ringhold+near",
-    peerClient: "node-redis+near",
-  },
+  { operation: "get", callers: 64, detail: ", near cache", isNear: true },
 ];
 
 interface Setup extends Method {
@@ -63,17 +57,12 @@ interface Setup extends Method {
 
 export async function measure(method: Method): Promise<Table> {
   const comparisons: Comparison[] = [];
-  const valkey = await startReplicatedRedis(2);
+  await using valkey = await startReplicatedRedis(2);
   for (const side of OWN_SIDES) {
-    const nodes = await startServers(side);
-    try {
-      for (const row of ROWS.filter(({ isAtPort }) => isAtPort || side === "Ringhold"))
-        comparisons.push(...(await compareRow(row, { ...method, side, nodes, valkey })));
-    } finally {
-      await nodes.stop();
-    }
+    await using nodes = await startServers(side);
+    for (const row of ROWS.filter(({ isAtPort }) => isAtPort || side === "Ringhold"))
+      comparisons.push(...(await compareRow(row, { ...method, side, nodes, valkey })));
   }
-  await valkey.stop();
   const summary = ROWS.flatMap((row) =>
     row.summary === undefined ? [] : [costSummary(row.summary, titleOf(row), comparisons)],
   );
@@ -83,16 +72,25 @@ export async function measure(method: Method): Promise<Table> {
 
 async function compareRow(row: Row, { side, nodes, valkey, rounds, scale }: Setup): Promise<Comparison[]> {
   const isLone = row.callers === 1;
-  const { peerClient = isLone ? "ioredis" : "ioredis+auto", client = "ringhold" } = row;
-  const main = await startCaller({ ...row, ...nodes, client: side === "Ringhold" ? client : peerClient });
+  const { isNear = false } = row;
+  const peerClient = isNear ? "node-redis" : isLone ? "ioredis" : "ioredis+auto";
+  const main = await startApplication(
+    nodes,
+    { client: side === "Ringhold" ? "ringhold" : peerClient, isNear },
+    row,
+  );
   const own = new Map([[titleOf(row), main]]);
   if (row.hasAsync && side === "Ringhold") {
     const title = titleOf({ ...row, detail: ", `async`" });
-    own.set(title, await startCaller({ ...row, ...nodes, client: "ringhold+async" }));
+    own.set(title, await startApplication(nodes, { client: "ringhold", write: "async" }, row));
   }
-  const peer = await startCaller({ ...row, ...valkey, client: peerClient, awaitsReplica: true });
+  const peer = await startApplication(
+    valkey,
+    { client: peerClient, isNear },
+    { ...row, awaitsReplica: true },
+  );
   if (isLone) for (const caller of [peer, main]) await caller.ask({ callers: 64, ms: HEAD_START_MS * scale });
-  const areNodesCold = !isLone && client !== "ringhold+near";
+  const areNodesCold = !isLone && !isNear;
   const comparisons = await compare(
     { own, peer },
     {
@@ -104,6 +102,16 @@ async function compareRow(row: Row, { side, nodes, valkey, rounds, scale }: Setu
   );
   for (const caller of [...own.values(), peer]) await caller.stop();
   return comparisons;
+}
+
+/** Starts a process that makes the workload's calls on these servers. */
+export async function startApplication(
+  { addresses, pids }: Servers,
+  client: Omit<TargetSpec, "addresses">,
+  workload: Workload,
+): Promise<Application> {
+  const { run, stop } = await startCaller({ target: { ...client, addresses }, workload });
+  return { ask: (load) => measureTurn(() => run(load), pids), stop };
 }
 
 function titleOf({ operation, detail = "", callers }: Row): string {

@@ -1,12 +1,12 @@
 // What calls cost in the first seconds of a new client on new servers, before V8 has optimized their code.
 
-import { startCaller } from "../calls/caller.ts";
-import type { Operation } from "../calls/clients.ts";
+import type { Operation } from "../calls/workloads.ts";
 import type { Comparison, Turn } from "../comparison.ts";
 import { costTable } from "../cost-table.ts";
 import { alternate, MAIN_SIDES, type MainSide, type Method } from "../method.ts";
 import { startServers } from "../servers.ts";
 import type { Table } from "../table.ts";
+import { startApplication } from "./calls.ts";
 
 const COLD_MS = 2_000;
 
@@ -23,12 +23,8 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
 }
 
 async function start(side: MainSide, operation: Operation, ms: number): Promise<Turn> {
-  const { addresses, pids, stop } = await startServers(side);
-  try {
-    const client = side === "Ringhold" ? "ringhold" : "ioredis+auto";
-    const caller = await startCaller({ client, addresses, pids, operation });
-    return await caller.ask({ callers: 64, ms }).finally(caller.stop);
-  } finally {
-    await stop();
-  }
+  await using servers = await startServers(side);
+  const client = side === "Ringhold" ? "ringhold" : "ioredis+auto";
+  const application = await startApplication(servers, { client }, { operation });
+  return await application.ask({ callers: 64, ms }).finally(application.stop);
 }

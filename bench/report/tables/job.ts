@@ -1,12 +1,8 @@
 // What an application's calls take while another process runs a batch job on the same cache.
 
-import {
-  type ApplicationReport,
-  type Job,
-  type JobReport,
-  startApplication,
-  startWorker,
-} from "../batch-job/callers.ts";
+import { summarize } from "../../../src/benchmarks/load/measurement.ts";
+import { TIMEOUT_MS } from "../../lib/timeout.ts";
+import { startCaller } from "../caller.ts";
 import { failedOf, spread, totalOf } from "../figures.ts";
 import { alternate, MAIN_SIDES, type MainSide, type Method, type Runs, type Side } from "../method.ts";
 import { keepTo } from "../overload/cores.ts";
@@ -14,10 +10,13 @@ import { startServers } from "../servers.ts";
 import { p99Cell, summaryRow } from "../summary.ts";
 import type { Table } from "../table.ts";
 
-const JOBS: readonly Job[] = ["sets", "documents", "increments"];
+const JOBS = ["sets", "documents", "increments"] as const;
+type Job = (typeof JOBS)[number];
 const RUN_MS = 5_000;
 
-type Result = ApplicationReport & JobReport;
+type Result = Readonly<
+  Record<"calls" | "failed" | "p50Ms" | "p99Ms" | "keysPerSecond" | "failedBatches", number>
+>;
 
 export async function measure({ rounds, scale }: Method): Promise<Table> {
   const areApart = keepTo("first");
@@ -59,12 +58,18 @@ interface Subject {
 
 async function start(side: MainSide, areApart: boolean): Promise<Subject> {
   const servers = await startServers(side);
-  const task = { url: `${side === "Valkey" ? "redis" : "ringhold"}://${servers.addresses.join()}`, areApart };
-  const [application, worker] = [await startApplication(task), await startWorker(task)];
+  const client =
+    side === "Valkey"
+      ? ({ client: "ioredis", timeoutMs: TIMEOUT_MS } as const)
+      : { client: "ringhold" as const };
+  const task = { target: { ...client, addresses: servers.addresses }, areApart };
+  const [application, worker] = [await startCaller(task), await startCaller(task)];
   return {
     async run(job, ms) {
-      const [calls, keys] = await Promise.all([application.ask({ ms }), worker.ask({ job, ms })]);
-      return { ...calls, ...keys };
+      const [users, batches] = await Promise.all([application.run({ ms }, "users"), worker.run({ ms }, job)]);
+      const { wrong: failed, p50Ms, p99Ms } = summarize([users]);
+      const { operationsPerSecond: keysPerSecond, wrong: failedBatches } = summarize([batches]);
+      return { calls: users.calls, failed, p50Ms, p99Ms, keysPerSecond, failedBatches };
     },
     async stop() {
       for (const each of [application, worker, servers]) await each.stop();

@@ -2,9 +2,11 @@
 
 import { formatCount } from "../../../src/base/text/text-table.ts";
 import { type FailoverResult, measureFailover } from "../../../src/benchmarks/failover.ts";
-import { type Servers, startRedisCluster } from "../../../src/benchmarks/peers/start-servers.ts";
-import { commandFile } from "../../../src/local/node-process.ts";
-import { startWithPorts } from "../../lib/redis-port.ts";
+import {
+  type Servers,
+  startRedisCluster,
+  startRingholdNodes,
+} from "../../../src/benchmarks/peers/start-servers.ts";
 import { TIMEOUT_MS } from "../../lib/timeout.ts";
 import { failedOf, spread, totalOf } from "../figures.ts";
 import { alternate, type Method, OWN_SIDES, type Runs, SIDE_TITLES } from "../method.ts";
@@ -55,25 +57,21 @@ function summarize(runs: Runs<FailoverResult>): string {
 }
 
 function start(side: Row): Promise<Servers> {
-  if (side === "Valkey") return startRedisCluster(1, ["--cluster-node-timeout", "2000"]);
+  if (side === "Valkey") return startRedisCluster(2_000);
   if (side === "port-cluster")
-    return startWithPorts(["--redis-redirects", "--redis-unordered"], commandFile());
+    return startRingholdNodes(3, ["--redis-redirects", "--redis-unordered"], { redisBasePort: 0 });
   return startServers(side);
 }
 
 async function kill(side: Row, scale: number): Promise<FailoverResult> {
-  const servers = await start(side);
-  try {
-    return await measureFailover(side, servers, {
-      client: side === "Ringhold" ? "ringhold" : "ioredis",
-      isStandalone: side !== "Valkey" && side !== "port-cluster",
-      victim: 1,
-      rate: 2_000,
-      warmUpMs: WARM_UP_MS * scale,
-      watchMs: WATCH_MS * scale,
-      timeoutMs: TIMEOUT_MS,
-    });
-  } finally {
-    await servers.stop();
-  }
+  await using servers = await start(side);
+  return await measureFailover(side, servers, {
+    client: side === "Ringhold" ? "ringhold" : "ioredis",
+    isStandalone: side !== "Valkey" && side !== "port-cluster",
+    victim: 1,
+    rate: 2_000,
+    warmUpMs: WARM_UP_MS * scale,
+    watchMs: WATCH_MS * scale,
+    timeoutMs: TIMEOUT_MS,
+  });
 }

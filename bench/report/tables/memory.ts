@@ -1,10 +1,10 @@
 // The resident memory of one node, as a fixed part and the bytes for each further entry. Dividing the growth
 // by the entries would charge them for the JavaScript heap, which grows under any load and then stays.
 
-import { Redis } from "ioredis6";
+import { forEachIndex } from "../../../src/benchmarks/load/bulk-retries.ts";
+import { openTarget } from "../../../src/benchmarks/load/clients.ts";
 import { keyOf, textOf } from "../../../src/benchmarks/load/workload.ts";
 import { startRedisServers, startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
-import { connect } from "../../../src/index.ts";
 import { residentBytesOf } from "../../../src/io/os/os-process.ts";
 import { spread } from "../figures.ts";
 import { alternate, MAIN_SIDES, type MainSide, type Method } from "../method.ts";
@@ -18,11 +18,6 @@ const BATCH = 250;
 const BATCHES_IN_FLIGHT = 4;
 
 type Result = Readonly<Record<"emptyBytes" | "fixedBytes" | "entryBytes", number>>;
-
-interface Writer {
-  setMany(entries: Map<string, string>): Promise<unknown>;
-  close(): unknown;
-}
 
 export async function measure({ rounds, scale }: Method): Promise<Table> {
   const runs = await alternate(MAIN_SIDES, { title: "memory", rounds }, (side) => fillServer(side, scale));
@@ -39,20 +34,17 @@ export async function measure({ rounds, scale }: Method): Promise<Table> {
 
 async function fillServer(side: MainSide, scale: number): Promise<Result> {
   const [first, further] = [FIRST_ENTRIES * scale, FURTHER_ENTRIES * scale];
-  const { addresses, pids, stop } = await (side === "Ringhold"
+  await using server = await (side === "Ringhold"
     ? startRingholdNodes(1, ["--memory", "1gb", "--replicas", "1"])
     : startRedisServers(1));
-  const writer = await openWriter(side, addresses.join());
+  const client = side === "Ringhold" ? "ringhold" : "ioredis";
+  const writer = await openTarget({ client, addresses: server.addresses, isStandalone: true });
   let entries = 0;
-  const writeUntil = async (count: number): Promise<void> => {
-    while (entries < count)
-      await writer.setMany(
-        new Map(Array.from({ length: BATCH }, () => [keyOf(VALUE.length, entries++), VALUE])),
-      );
-  };
   const bytesWith = async (count: number): Promise<number> => {
-    await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, () => writeUntil(count)));
-    return residentBytesOf(pids[0]!); // one server was started
+    await forEachIndex({ count: (count - entries) / BATCH, callers: BATCHES_IN_FLIGHT }, () =>
+      writer.setMany(Array.from({ length: BATCH }, () => [keyOf(VALUE.length, entries++), VALUE])),
+    );
+    return residentBytesOf(server.pids[0]!); // one server was started
   };
   try {
     const emptyBytes = await bytesWith(0);
@@ -61,12 +53,5 @@ async function fillServer(side: MainSide, scale: number): Promise<Result> {
     return { emptyBytes, fixedBytes: firstBytes - first * entryBytes, entryBytes };
   } finally {
     await writer.close();
-    await stop();
   }
-}
-
-async function openWriter(side: MainSide, address: string): Promise<Writer> {
-  if (side === "Ringhold") return connect(`ringhold://${address}`);
-  const redis = new Redis(`redis://${address}`);
-  return { setMany: (entries) => redis.mset(entries), close: () => redis.disconnect() };
 }

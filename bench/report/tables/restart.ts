@@ -1,6 +1,6 @@
 // What callers notice when a node of a full, evicting cache restarts from its snapshot.
 
-import { withProgress } from "../../../src/benchmarks/rebalance/progress.ts";
+import { withProgress } from "../../../src/benchmarks/progress.ts";
 import { startRinghold } from "../../../src/benchmarks/rebalance/ringhold.ts";
 import { CHANGE_HEAD, CLUSTER, changeCells, measureChange } from "../cluster-change.ts";
 import { spread } from "../figures.ts";

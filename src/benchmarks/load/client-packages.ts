@@ -9,7 +9,7 @@ const NAMES = { ioredis: ["ioredis", "ioredis6"], redis: ["redis", "redis6"], me
 export type ClientPackage = keyof typeof NAMES;
 
 /** Returns the path of the package's main file, or `undefined` if it is not installed. */
-export function findPackage(name: ClientPackage): string | undefined {
+function findPackage(name: ClientPackage): string | undefined {
   for (const loader of [createRequire(resolve("package.json")), createRequire(import.meta.url)]) {
     for (const each of NAMES[name]) {
       try {
@@ -29,6 +29,11 @@ export function loadPackage(name: ClientPackage): unknown {
   return createRequire(import.meta.url)(path);
 }
 
-export function notInstalled(name: ClientPackage): string {
+/** Returns how to install the package, or `undefined` if it is installed. */
+export function whyPackageUnavailable(name: ClientPackage): string | undefined {
+  return findPackage(name) === undefined ? notInstalled(name) : undefined;
+}
+
+function notInstalled(name: ClientPackage): string {
   return `the package ${name} is not installed: run \`npm install ${name}\` in this folder`;
 }

@@ -4,14 +4,12 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import { connect } from "../../index.ts";
-import type { Target, TargetSpec } from "./client-interface.ts";
-import { findPackage, loadPackage, notInstalled } from "./client-packages.ts";
+import type { Send, Target, TargetSpec } from "./client-interface.ts";
+import { loadPackage } from "./client-packages.ts";
 
-const PACKAGES = {
-  ioredis: "ioredis",
-  "ioredis+auto": "ioredis",
-  "node-redis": "redis",
-  memjs: "memjs",
+const CLIENT_SIDE_CACHE = {
+  RESP: 3,
+  clientSideCache: { ttl: 0, maxEntries: 0, evictPolicy: "LRU" },
 } as const;
 
 /** Connects the client that `spec` names. Rejects if its package is missing or its servers do not answer. */
@@ -23,23 +21,12 @@ export async function openTarget(spec: TargetSpec): Promise<Target> {
       return openRinghold(spec);
     case "ioredis":
     case "ioredis+auto":
-      return spec.isStandalone ? openStandaloneIoredis(spec) : openIoredis(spec);
+      return openIoredis(spec);
     case "node-redis":
       return openNodeRedis(spec);
     case "memjs":
       return openMemjs(spec);
   }
-}
-
-/** Returns whether the client's npm package is installed. */
-export function hasClient(client: TargetSpec["client"]): boolean {
-  return whyClientUnavailable(client) === undefined;
-}
-
-/** Returns how to install the client's npm package, or `undefined` if the client can be used. */
-export function whyClientUnavailable(client: TargetSpec["client"]): string | undefined {
-  if (client === "null" || client === "ringhold") return undefined;
-  return findPackage(PACKAGES[client]) === undefined ? notInstalled(PACKAGES[client]) : undefined;
 }
 
 /** Returns an in-memory fake client, to measure the benchmark's own overhead. It answers asynchronously. */
@@ -72,149 +59,123 @@ function openNull(): Target {
   };
 }
 
-async function openRinghold({ addresses, write, timeoutMs, ttlMs, checkout }: TargetSpec): Promise<Target> {
+async function openRinghold(spec: TargetSpec): Promise<Target> {
+  const { addresses, write, timeoutMs, ttlMs, checkout, isNear } = spec;
   const open: typeof connect =
     checkout === undefined ? connect : createRequire(join(checkout, "package.json"))("ringhold").connect;
-  const cache = await open(`ringhold://${addresses.join(",")}`, {
-    timeout: timeoutMs ?? 5_000,
-    ...(write === undefined ? {} : { write }),
-  });
+  const cache = await open({ seeds: addresses, timeout: timeoutMs, write, near: isNear });
   const expiry = ttlMs === undefined ? undefined : { ttl: ttlMs };
   return {
-    get: (key) => cache.get<string>(key),
+    cache,
+    get: (key) => cache.get(key),
     set: (key, value) => cache.set(key, value, expiry),
     add: (key, value) => cache.set(key, value, { ...expiry, ifAbsent: true }),
     delete: (key) => cache.delete(key),
     increment: (key) => cache.increment(key, 1, expiry),
-    getMany: (keys) => cache.getMany<string>(keys),
+    getMany: (keys) => cache.getMany(keys),
     setMany: (entries) => cache.setMany(entries, expiry),
     close: () => cache.close(),
   };
 }
 
-/** The methods that ioredis and node-redis have in common. */
 interface RedisClient {
   get(key: string): Promise<string | null>;
-  set(key: string, value: string, ...expiry: readonly unknown[]): Promise<unknown>;
-  del(key: string): Promise<number>;
-  incr(key: string): Promise<number>;
-  on(event: "error", listener: (error: Error) => void): void;
+  on(event: "error", listener: () => void): void;
 }
 
-/** What differs between ioredis and node-redis. */
-interface RedisDialect {
-  /** The last arguments of `set` that give the key its TTL, and those that also require it to be absent. */
-  readonly expiry: readonly unknown[];
-  readonly ifAbsent: readonly unknown[];
-  /** Gives a new counter its TTL. */
-  readonly expire: (key: string) => Promise<unknown> | undefined;
-}
-
-function redisCalls(cluster: RedisClient, { expiry, ifAbsent, expire }: RedisDialect): Omit<Target, "close"> {
+/** A read uses the client's own `get`, because only that looks into its client-side cache. */
+function redisCalls(
+  client: RedisClient,
+  send: Send,
+  { ttlMs, isStandalone }: TargetSpec,
+): Omit<Target, "close"> {
+  const expiry = expiryOf(ttlMs);
+  const get = (key: string): Promise<unknown> => client.get(key);
+  const set = (key: string, value: string): Promise<unknown> => send(["set", key, value, ...expiry]);
   return {
-    get: (key) => cluster.get(key),
-    set: (key, value) => cluster.set(key, value, ...expiry),
-    add: (key, value) => cluster.set(key, value, ...ifAbsent),
-    delete: (key) => cluster.del(key),
-    increment: async (key) => (await cluster.incr(key)) === 1 && expire(key),
-    getMany: (keys) => Promise.all(keys.map((key) => cluster.get(key))),
-    setMany: (entries) => Promise.all(entries.map(([key, value]) => cluster.set(key, value, ...expiry))),
+    send,
+    get,
+    set,
+    add: (key, value) => send(["set", key, value, ...expiry, "NX"]),
+    delete: (key) => send(["del", key]),
+    increment: async (key) => (await send(["incr", key])) === 1 && ttlMs && send(["pexpire", key, ttlMs]),
+    // A command cannot span the hash slots of a cluster, and MSET gives no TTL.
+    getMany: (keys) => Promise.all(keys.map(get)),
+    setMany: (entries) =>
+      isStandalone && ttlMs === undefined
+        ? send(["mset", ...entries.flat()])
+        : Promise.all(entries.map(([key, value]) => set(key, value))),
   };
 }
 
-/** The methods of the ioredis cluster client that the benchmarks use. */
-export interface Ioredis extends RedisClient {
+function expiryOf(ttlMs: number | undefined): (string | number)[] {
+  return ttlMs === undefined ? [] : ["PX", ttlMs];
+}
+
+/** The methods of ioredis that the benchmarks use. Only its cluster client has `slots` and `nodes`. */
+interface Ioredis extends RedisClient {
   readonly slots: readonly (readonly string[])[];
-  pexpire(key: string, ms: number): Promise<unknown>;
+  readonly options: { readonly host: string; readonly port: number };
+  nodes(role: "master"): readonly Ioredis[];
+  call(...command: readonly (string | number)[]): Promise<unknown>;
+  pipeline(commands: readonly (readonly (string | number)[])[]): { exec(): Promise<unknown> };
   disconnect(): void;
   once(event: "ready", listener: () => void): void;
-  nodes(role: "master"): readonly { pipeline(): IoredisPipeline; options: { host: string; port: number } }[];
 }
-interface IoredisPipeline {
-  set(key: string, value: string, ...expiry: readonly unknown[]): IoredisPipeline;
-  call(...command: readonly (string | number)[]): IoredisPipeline;
-  exec(): Promise<unknown>;
-}
-type StandaloneIoredis = Omit<Ioredis, "slots" | "nodes">;
-interface IoredisModule {
-  readonly Redis: new (url: string, options: object) => StandaloneIoredis;
-  readonly Cluster: new (nodes: readonly { host: string; port: number }[], options: object) => Ioredis;
-}
+type IoredisModule = Record<"Redis" | "Cluster", new (servers: unknown, options: object) => Ioredis>;
 
-/** Connects ioredis to a Redis Cluster, and resolves when the client is ready. */
-export async function connectIoredis(addresses: readonly string[], options: object): Promise<Ioredis> {
-  const { Cluster } = loadPackage("ioredis") as IoredisModule;
-  const cluster = new Cluster(hostsOf(addresses), options);
-  cluster.on("error", () => {});
-  await new Promise<void>((resolve) => cluster.once("ready", resolve));
-  return cluster;
-}
-
-async function openIoredis({ client, addresses, timeoutMs, ttlMs }: TargetSpec): Promise<Target> {
-  const cluster = await connectIoredis(addresses, {
-    enableAutoPipelining: client === "ioredis+auto",
-    ...(timeoutMs === undefined ? {} : { redisOptions: { commandTimeout: timeoutMs } }),
-  });
-  const dialect = ioredisDialect(cluster, ttlMs);
+async function openIoredis(spec: TargetSpec): Promise<Target> {
+  const { Redis, Cluster } = loadPackage("ioredis") as IoredisModule;
+  const urls = spec.addresses.map((address) => `redis://${address}`);
+  const options = { enableAutoPipelining: spec.client === "ioredis+auto" };
+  const redisOptions = { commandTimeout: spec.timeoutMs };
+  const client = spec.isStandalone
+    ? new Redis(urls[0], { ...options, ...redisOptions })
+    : new Cluster(urls, { ...options, redisOptions });
+  client.on("error", () => {});
+  await new Promise<void>((resolve) => client.once("ready", resolve));
   return {
-    ...redisCalls(cluster, dialect),
+    ...redisCalls(client, (command) => client.call(...command), spec),
     // Sends SET and WAIT to the key's master in one pipeline, so that both take a single round trip.
-    setAndWait(key, value) {
-      const [address] = cluster.slots[slotOfKey(key)] ?? [];
-      const master = cluster
+    async setAndWait(key, value) {
+      const [address] = client.slots[slotOfKey(key)] ?? [];
+      const master = client
         .nodes("master")
-        .find(({ options }) => `${options.host}:${options.port}` === address);
-      if (master === undefined)
-        return Promise.reject(new Error("ioredis knows no Redis master for the slot of this key"));
-      return master
-        .pipeline()
-        .set(key, value, ...dialect.expiry)
-        .call("WAIT", 1, 1000)
-        .exec();
+        .find(({ options: { host, port } }) => `${host}:${port}` === address);
+      if (master === undefined) throw new Error("ioredis knows no Redis master for the slot of this key");
+      const set = ["set", key, value, ...expiryOf(spec.ttlMs)];
+      return master.pipeline([set, ["wait", 1, 1000]]).exec();
     },
-    close: async () => cluster.disconnect(),
+    close: async () => client.disconnect(),
   };
-}
-
-async function openStandaloneIoredis({ client, addresses, timeoutMs, ttlMs }: TargetSpec): Promise<Target> {
-  const { Redis } = loadPackage("ioredis") as IoredisModule;
-  const options = { enableAutoPipelining: client === "ioredis+auto", commandTimeout: timeoutMs };
-  const redis = new Redis(`redis://${addresses[0]}`, options);
-  redis.on("error", () => {});
-  await new Promise<void>((resolve) => redis.once("ready", resolve));
-  return { ...redisCalls(redis, ioredisDialect(redis, ttlMs)), close: async () => redis.disconnect() };
-}
-
-function ioredisDialect(redis: StandaloneIoredis, ttlMs: number | undefined): RedisDialect {
-  if (ttlMs === undefined) return { expiry: [], ifAbsent: ["NX"], expire: () => undefined };
-  return { expiry: ["PX", ttlMs], ifAbsent: ["PX", ttlMs, "NX"], expire: (key) => redis.pexpire(key, ttlMs) };
 }
 
 interface NodeRedis extends RedisClient {
-  pExpire(key: string, ms: number): Promise<unknown>;
+  /** The cluster client takes the key and whether the command only reads, before the command. */
+  sendCommand(...args: readonly unknown[]): Promise<unknown>;
   connect(): Promise<unknown>;
   /** Replaces `disconnect` from version 5 on. */
   destroy?(): void;
   disconnect(): Promise<void>;
 }
-interface NodeRedisModule {
-  createCluster(options: { rootNodes: readonly { url: string }[] }): NodeRedis;
-}
+type NodeRedisModule = Record<"createClient" | "createCluster", (options: object) => NodeRedis>;
 
-async function openNodeRedis({ addresses, ttlMs }: TargetSpec): Promise<Target> {
-  const { createCluster } = loadPackage("redis") as NodeRedisModule;
-  const cluster = createCluster({ rootNodes: addresses.map((address) => ({ url: `redis://${address}` })) });
-  cluster.on("error", () => {});
-  await cluster.connect();
-  // Version 4 knows only `PX` and `NX`, and ignores the newer options.
-  const expiry = ttlMs === undefined ? [] : [{ expiration: { type: "PX", value: ttlMs }, PX: ttlMs }];
+async function openNodeRedis(spec: TargetSpec): Promise<Target> {
+  const { createClient, createCluster } = loadPackage("redis") as NodeRedisModule;
+  const rootNodes = spec.addresses.map((address) => ({ url: `redis://${address}` }));
+  const options = spec.isNear ? CLIENT_SIDE_CACHE : {};
+  const client = spec.isStandalone
+    ? createClient({ ...rootNodes[0], ...options })
+    : createCluster({ rootNodes, ...options });
+  client.on("error", () => {});
+  await client.connect();
+  const send: Send = (command) => {
+    const words = command.map(String);
+    return spec.isStandalone ? client.sendCommand(words) : client.sendCommand(words[1], false, words);
+  };
   return {
-    ...redisCalls(cluster, {
-      expiry,
-      ifAbsent: [{ ...expiry[0], condition: "NX", NX: true }],
-      expire: (key) => (ttlMs === undefined ? undefined : cluster.pExpire(key, ttlMs)),
-    }),
-    close: async () => (cluster.destroy ? cluster.destroy() : cluster.disconnect()),
+    ...redisCalls(client, send, spec),
+    close: async () => (client.destroy ? client.destroy() : client.disconnect()),
   };
 }
 
@@ -245,11 +206,4 @@ async function openMemjs({ addresses, ttlMs }: TargetSpec): Promise<Target> {
     setMany: (entries) => Promise.all(entries.map(([key, value]) => client.set(key, value, expiry))),
     close: async () => client.quit(),
   };
-}
-
-function hostsOf(addresses: readonly string[]): { host: string; port: number }[] {
-  return addresses.map((address) => {
-    const colon = address.lastIndexOf(":");
-    return { host: address.slice(0, colon), port: Number(address.slice(colon + 1)) };
-  });
 }

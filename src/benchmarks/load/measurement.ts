@@ -10,7 +10,11 @@ export type Failures = Readonly<Record<string, number>>;
 export interface Sample {
   readonly elapsedMs: number;
   readonly cpuMicros: number;
+  /** All calls that ended, and the operations of the successful ones. */
+  readonly calls: number;
   readonly operations: number;
+  /** The time from the start of the period until its last successful call. */
+  readonly lastSuccessMs: number;
   readonly failures: Failures;
   readonly latencies: HistogramData;
 }
@@ -32,7 +36,7 @@ export interface Measurement {
 }
 
 /** Combines the samples of one period, in which the servers used `serverMicros` of CPU time. */
-export function summarize(samples: readonly Sample[], serverMicros: number): Measurement {
+export function summarize(samples: readonly Sample[], serverMicros = 0): Measurement {
   const total = (read: (sample: Sample) => number): number =>
     samples.reduce((sum, sample) => sum + read(sample), 0);
   const operations = total((sample) => sample.operations) || 1;

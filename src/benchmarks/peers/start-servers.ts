@@ -2,19 +2,38 @@
 // temporary directories, keep data in memory only, and are removed when the benchmark ends. The Redis servers
 // are Valkey where that is installed (`find-redis-server.ts`).
 
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { createConnection } from "node:net";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { LocalClusterOptions } from "../../local/cluster-options.ts";
 import { findFreePorts } from "../../local/free-port.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
-import { commandFile } from "../../local/node-process.ts";
 import { waitFor } from "../../local/wait.ts";
-import { endingWithThisProcess, type TemporaryFolder, temporaryFolder } from "../leftovers.ts";
+import { endingWithThisProcess, temporaryFolder } from "../leftovers.ts";
 import { requireRedis } from "./find-redis-server.ts";
 
-export interface Servers {
+/** Limits of one run of `redis-cli`, which may move all keys of a cluster. */
+const CLI_LIMITS = { timeout: 180_000, maxBuffer: 64 * 1024 ** 2 } as const;
+
+export interface Servers extends AsyncDisposable {
   readonly addresses: readonly string[];
   readonly pids: readonly number[];
   stop(): Promise<void>;
+}
+
+export function serversOf(parts: Omit<Servers, typeof Symbol.asyncDispose>): Servers {
+  return { ...parts, [Symbol.asyncDispose]: parts.stop };
+}
+
+/** Resolves as the rest of the setup does, and stops the servers if it fails. */
+export async function stopOnFailure<T>(servers: Pick<Servers, "stop">, setUp: () => Promise<T>): Promise<T> {
+  try {
+    return await setUp();
+  } catch (error) {
+    await servers.stop();
+    throw error;
+  }
 }
 
 /** Returns the version that `program --version` prints, or `undefined` if the program is not installed. */
@@ -27,95 +46,113 @@ export function versionOf(program: string): string | undefined {
   }
 }
 
-/** Starts a local Ringhold cluster. With more than one node, waits until all replicas are in sync. */
+/**
+ * Starts a local Ringhold cluster. With more than one node, waits until all replicas are in sync. If the
+ * nodes have Redis ports, `addresses` lists those.
+ */
 export async function startRingholdNodes(
   nodes: number,
   nodeArguments: readonly string[],
-  command = commandFile(),
-): Promise<Servers> {
-  const { path: stateDirectory, remove } = temporaryFolder("ringhold-bench-");
-  const cluster = await LocalCluster.start({ stateDirectory, nodes, basePort: 0, nodeArguments, command });
-  if (nodes > 1) await cluster.untilSafe();
-  const running = cluster.nodes();
-  return {
-    addresses: running.map(({ address }) => address),
-    pids: running.flatMap(({ pid }) => (pid === undefined ? [] : [pid])),
-    stop: () => cluster.destroy().finally(remove),
+  options: LocalClusterOptions & { readonly hasSnapshots?: boolean } = {},
+): Promise<Servers & { readonly cluster: LocalCluster }> {
+  const { path, remove } = temporaryFolder("ringhold-bench-");
+  const folders = {
+    stateDirectory: path,
+    dataDirectory: options.hasSnapshots ? join(path, "data") : undefined,
   };
+  const cluster = await LocalCluster.start({ ...folders, nodes, basePort: 0, nodeArguments, ...options });
+  const servers = serversOf({
+    addresses: cluster.nodes().map(({ address, redisAddress }) => redisAddress ?? address),
+    pids: cluster.nodes().flatMap(({ pid }) => pid ?? []),
+    stop: () => cluster.stop().finally(remove),
+  });
+  if (nodes > 1) await stopOnFailure(servers, () => cluster.untilSafe());
+  return { ...servers, cluster };
 }
 
-/** Starts standalone Redis servers without persistence. */
-export async function startRedisServers(count: number, config: readonly string[] = []): Promise<Servers> {
-  const { server } = requireRedis();
-  const flags = ["--bind", "127.0.0.1", "--save", "", "--appendonly", "no", ...config];
-  const ports = await findFreePorts(count);
-  const children = ports.map((port) =>
-    endingWithThisProcess(spawn(server, ["--port", `${port}`, ...flags], { stdio: "ignore" })),
-  );
-  await Promise.all(ports.map(untilListening));
-  return {
-    addresses: ports.map((port) => `127.0.0.1:${port}`),
-    pids: pidsOf(children),
-    stop: () => killAll(children),
-  };
-}
-
-/** Starts a Redis Cluster of 3 masters, each with `replicasEach` replicas, without persistence. */
-export async function startRedisCluster(
-  replicasEach: number,
+/** Starts Redis servers without persistence. With `isClustered`, they wait for {@link formRedisCluster}. */
+export async function startRedisServers(
+  count: number,
   config: readonly string[] = [],
+  { isClustered = false } = {},
 ): Promise<Servers> {
-  const { cli } = requireRedis();
-  const count = 3 + 3 * replicasEach;
+  const { server } = requireRedis();
   const folder = temporaryFolder("redis-bench-");
   const ports = await findFreePorts(2 * count);
-  const clientPorts = ports.slice(0, count);
-  const replication = ["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"];
-  const startOne = (port: number, index: number) =>
-    spawnRedisClusterNode({ port, busPort: ports[count + index]!, directory: folder.path }, [
-      ...replication,
-      ...config,
-    ]);
-  const children = clientPorts.map(startOne);
-  const addresses = clientPorts.map((port) => `127.0.0.1:${port}`);
-  const servers: Servers = { addresses, pids: pidsOf(children), stop: () => killAll(children, folder) };
-  try {
-    await Promise.all(clientPorts.map(untilListening));
-    const flags = ["--cluster", "create", ...addresses, "--cluster-replicas", `${replicasEach}`];
-    execFileSync(cli, [...flags, "--cluster-yes"], { stdio: "ignore", timeout: 60_000 });
-    await waitFor(() => clientPorts.every((port) => isRedisReady(cli, port, replicasEach)), {
-      what: "the Redis Cluster to be ready",
-      timeoutMs: 30_000,
-      intervalMs: 200,
-    });
-  } catch (error) {
-    await servers.stop();
-    throw error;
-  }
+  const busPorts = ports.splice(count);
+  const children = ports.map((port, index) => {
+    const flags = ["--port", `${port}`, "--bind", "127.0.0.1", "--dir", folder.path, "--save", ""];
+    const bus = ["--cluster-port", `${busPorts[index]}`, "--cluster-config-file", `nodes-${port}.conf`];
+    const mode = isClustered ? ["--cluster-enabled", "yes", ...bus] : [];
+    return endingWithThisProcess(spawn(server, [...flags, ...mode, ...config], { stdio: "ignore" }));
+  });
+  const servers = serversOf({
+    addresses: ports.map((port) => `127.0.0.1:${port}`),
+    pids: children.flatMap(({ pid }) => pid ?? []),
+    stop: () => killAll(children).then(folder.remove),
+  });
+  await stopOnFailure(servers, () => Promise.all(ports.map(untilListening)));
   return servers;
 }
 
-/** Starts one Redis server in cluster mode, without persistence. */
-export function spawnRedisClusterNode(
-  { port, busPort, directory }: { port: number; busPort: number; directory: string },
-  config: readonly string[] = [],
-): ChildProcess {
-  const flags = [
-    ...["--port", `${port}`, "--bind", "127.0.0.1", "--dir", directory],
-    ...["--cluster-enabled", "yes", "--cluster-port", `${busPort}`],
-    ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
-  ];
-  return endingWithThisProcess(spawn(requireRedis().server, [...flags, ...config], { stdio: "ignore" }));
+/** Starts a Redis Cluster of 3 masters and 3 replicas, and waits until the replicas are in sync. */
+export async function startRedisCluster(nodeTimeoutMs: number): Promise<Servers> {
+  const replication = ["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"];
+  const config = [...replication, "--cluster-node-timeout", `${nodeTimeoutMs}`];
+  const servers = await startRedisServers(6, config, { isClustered: true });
+  await stopOnFailure(servers, async () => {
+    await formRedisCluster(servers.addresses, 1);
+    await untilEachReplies(
+      servers.addresses,
+      ["info", "replication"],
+      /master_link_status:up|connected_slaves:1/,
+    );
+  });
+  return servers;
 }
 
-function isRedisReady(cli: string, port: number, replicasEach: number): boolean {
-  const ask = (...command: string[]) =>
-    execFileSync(cli, ["-p", `${port}`, ...command], { encoding: "utf8" });
-  if (!ask("cluster", "info").includes("cluster_state:ok")) return false;
-  const replication = ask("info", "replication");
-  return replication.includes("role:slave")
-    ? replication.includes("master_link_status:up")
-    : replication.includes(`connected_slaves:${replicasEach}`);
+export async function formRedisCluster(addresses: readonly string[], replicasEach: number): Promise<void> {
+  await redisCli(
+    "--cluster",
+    "create",
+    ...addresses,
+    "--cluster-replicas",
+    `${replicasEach}`,
+    "--cluster-yes",
+  );
+  await untilRedisAgrees(addresses);
+}
+
+/** Waits until every server of a Redis Cluster knows all the others and sees all slots served. */
+export function untilRedisAgrees(addresses: readonly string[]): Promise<void> {
+  const agreed = new RegExp(`cluster_state:ok.*cluster_known_nodes:${addresses.length}\r`, "s");
+  return untilEachReplies(addresses, ["cluster", "info"], agreed);
+}
+
+/** Sends a command to one Redis server, and returns the reply as text. */
+export function askRedis(address: string, ...command: readonly string[]): Promise<string> {
+  return redisCli("-u", `redis://${address}`, ...command);
+}
+
+let cli: string | undefined;
+
+export async function redisCli(...args: readonly string[]): Promise<string> {
+  // The search blocks the event loop, which may be making measured calls by the second run.
+  cli ??= requireRedis().cli;
+  return (await promisify(execFile)(cli, args, CLI_LIMITS)).stdout;
+}
+
+async function untilEachReplies(
+  addresses: readonly string[],
+  command: string[],
+  reply: RegExp,
+): Promise<void> {
+  const ask = (): Promise<string[]> => Promise.all(addresses.map((address) => askRedis(address, ...command)));
+  await waitFor(async () => (await ask()).every((text) => reply.test(text)), {
+    what: "the Redis Cluster to be ready",
+    timeoutMs: 30_000,
+    intervalMs: 50,
+  });
 }
 
 async function untilListening(port: number): Promise<void> {
@@ -131,15 +168,10 @@ async function untilListening(port: number): Promise<void> {
   await waitFor(isListening, { what: `a server on port ${port}`, timeoutMs: 10_000, intervalMs: 20 });
 }
 
-function pidsOf(children: readonly ChildProcess[]): number[] {
-  return children.flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
-}
-
-/** Kills the processes with SIGKILL, waits until they have exited, and removes `folder` if given. */
-export async function killAll(children: readonly ChildProcess[], folder?: TemporaryFolder): Promise<void> {
+/** Kills the processes with SIGKILL, and waits until they have exited. */
+export async function killAll(children: readonly ChildProcess[]): Promise<void> {
   const running = children.filter((child) => child.exitCode === null && child.signalCode === null);
   const exits = running.map((child) => new Promise((resolve) => child.once("exit", resolve)));
   for (const child of running) child.kill("SIGKILL");
   await Promise.all(exits);
-  folder?.remove();
 }

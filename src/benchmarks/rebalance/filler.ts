@@ -1,8 +1,8 @@
 // Fills a cache with keys that nobody reads, and keeps adding some, so that it evicts throughout a benchmark.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { LoadTarget } from "../traffic/load-generator.ts";
-import { withBulkRetries } from "./bulk-retries.ts";
+import { retry } from "../load/bulk-retries.ts";
+import type { LoadTarget } from "../load/client-interface.ts";
 import type { SubjectOptions } from "./system-under-test.ts";
 
 /** A lower bound on what an entry takes beside its value. */
@@ -27,11 +27,11 @@ export class Filler {
   async start(onProgress?: (share: number) => void): Promise<void> {
     const { fullBytes = 0, nodes, copies, valueBytes } = this.#options;
     const entryBytes = valueBytes + ENTRY_EXTRA_BYTES;
-    const patient = withBulkRetries(this.#target, { onKeys: () => {}, onRetry: () => {} });
     const countMin = (fullBytes * Math.max(1, nodes / copies)) / entryBytes;
     while (this.#count < countMin) {
       onProgress?.(this.#count / countMin);
-      await patient.setMany(this.#next(Math.ceil(BATCH_BYTES / entryBytes)));
+      const batch = this.#next(Math.ceil(BATCH_BYTES / entryBytes));
+      await retry(() => this.#target.setMany(batch));
     }
     void this.#trickle();
   }

@@ -2,24 +2,26 @@
 // `redis-cli --cluster` and called through ioredis. The servers and `redis-cli` use their default settings.
 // Slots move key by key, or by the atomic slot migration of Valkey 9, which streams them like a replica.
 
-import { type ChildProcess, execFile } from "node:child_process";
 import { basename } from "node:path";
-import { promisify } from "node:util";
-import { findFreePorts } from "../../local/free-port.ts";
-import { waitFor } from "../../local/wait.ts";
-import { temporaryFolder } from "../leftovers.ts";
-import { connectIoredis, type Ioredis, whyClientUnavailable } from "../load/clients.ts";
+import type { LoadTarget, Target } from "../load/client-interface.ts";
+import { whyPackageUnavailable } from "../load/client-packages.ts";
+import { openTarget } from "../load/clients.ts";
 import { findRedis, NO_REDIS, requireRedis } from "../peers/find-redis-server.ts";
-import { killAll, spawnRedisClusterNode, versionOf } from "../peers/start-servers.ts";
-import type { LoadTarget } from "../traffic/load-generator.ts";
-import { percentOf } from "./progress.ts";
+import {
+  askRedis,
+  formRedisCluster,
+  redisCli,
+  type Servers,
+  startRedisServers,
+  stopOnFailure,
+  untilRedisAgrees,
+  versionOf,
+} from "../peers/start-servers.ts";
+import { percentOf } from "../progress.ts";
 import { changeOf } from "./steps.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
-const run = promisify(execFile);
-
 const MASTERS_MIN = 3;
-const TOOL_TIMEOUT_MS = 180_000;
 
 /** valkey-cli has this flag from 9.1 on. */
 const ATOMIC_FLAG = "--cluster-use-atomic-slot-migration";
@@ -42,43 +44,31 @@ export function whyRedisUnavailable({
   if (versionOf(program.cli) === undefined) return `${program.cli} is not installed`;
   if (isAtomic && program.title.localeCompare("Valkey 9.1", "en", { numeric: true }) < 0)
     return `atomic slot migration needs Valkey 9.1 or later, found ${program.title}`;
-  return whyClientUnavailable("ioredis");
+  return whyPackageUnavailable("ioredis");
 }
 
 /** Starts the Redis masters, forms a cluster from them and connects a client. */
 export async function startRedis(options: RedisOptions): Promise<Subject> {
   const subject = new RedisSubject(options);
-  try {
-    await subject.start();
-    return subject;
-  } catch (error) {
-    await subject.stop();
-    throw error;
-  }
-}
-
-interface Master {
-  readonly port: number;
-  readonly process: ChildProcess;
-  /** The command-line client that goes with the server. */
-  readonly cli: string;
+  await stopOnFailure(subject, () => subject.start());
+  return subject;
 }
 
 class RedisSubject implements Subject {
-  readonly #program = requireRedis();
   readonly name: string;
   readonly description: string;
   readonly #rebalanceFlags: readonly string[];
   readonly copies = 1;
-  readonly target = this.#makeTarget();
-  readonly #folder = temporaryFolder("redis-rebalance-");
+  /** Set by {@link start}. */
+  target!: LoadTarget;
   readonly #options: SubjectOptions;
-  #masters: Master[] = [];
-  #client: Ioredis | undefined;
+  /** One server each. */
+  #masters: Servers[] = [];
+  #client: Target | undefined;
   #isGrowing = true;
 
   constructor(options: RedisOptions) {
-    const { product, title, cli } = this.#program;
+    const { product, title, cli } = requireRedis();
     this.#options = options;
     this.#rebalanceFlags = options.isAtomic ? [ATOMIC_FLAG] : [];
     this.name = `${product} Cluster${options.isAtomic ? " (atomic)" : ""}`;
@@ -89,10 +79,10 @@ class RedisSubject implements Subject {
   async start(): Promise<void> {
     const { nodes, callTimeoutMs } = this.#options;
     for (let index = 0; index < nodes; index++) await this.#startMaster();
-    await this.#tool("create", ...this.#masters.map(addressOf), "--cluster-yes");
-    await this.#untilAgreed();
-    const redisOptions = { commandTimeout: callTimeoutMs };
-    this.#client = await connectIoredis(this.#masters.map(addressOf), { redisOptions });
+    const addresses = this.#masters.map(addressOf);
+    await formRedisCluster(addresses, 0);
+    this.#client = await openTarget({ client: "ioredis", addresses, timeoutMs: callTimeoutMs });
+    this.target = withRingholdValues(this.#client);
   }
 
   can(step: Step): boolean {
@@ -108,25 +98,32 @@ class RedisSubject implements Subject {
     this.#isGrowing = change.added > 0;
     const beginMs = performance.now();
     for (let count = 0; count < change.added; count++) {
-      await this.#tool("add-node", addressOf(await this.#startMaster()), addressOf(old[0]!));
-      await this.#untilAgreed();
+      await redisCli("--cluster", "add-node", addressOf(await this.#startMaster()), addressOf(old[0]!));
+      await untilRedisAgrees(this.#masters.map(addressOf));
     }
     const staying = this.#masters.filter((master) => !gone.includes(master));
     const seed = addressOf(staying[0]!);
     const ids = await Promise.all(
-      gone.map(async (master) => (await command(master, "cluster", "myid")).trim()),
+      gone.map(async (master) => (await askRedis(addressOf(master), "cluster", "myid")).trim()),
     );
     const weights = ids.length === 0 ? [] : ["--cluster-weight", ...ids.map((id) => `${id}=0`)];
     const keysGone = await keysOf(gone);
     const sinceMs = performance.now();
-    await this.#tool("rebalance", seed, ...weights, "--cluster-use-empty-masters", ...this.#rebalanceFlags);
-    await this.#untilAgreed();
+    await redisCli(
+      "--cluster",
+      "rebalance",
+      seed,
+      ...weights,
+      "--cluster-use-empty-masters",
+      ...this.#rebalanceFlags,
+    );
+    await untilRedisAgrees(this.#masters.map(addressOf));
     const moveMs = performance.now() - sinceMs;
     const keys = this.#isGrowing ? await keysOf(this.#masters.slice(old.length)) : keysGone;
     // Stop the emptied masters. This is not timed: the measurement ended when their slots had migrated.
-    for (const id of ids) await this.#tool("del-node", seed, id);
+    for (const id of ids) await redisCli("--cluster", "del-node", seed, id);
     this.#masters = staying;
-    await killAll(gone.map(({ process }) => process));
+    for (const master of gone) await master.stop();
     return {
       ...{ startMs: sinceMs - beginMs, moveMs, keysMoved: keys, keysPlanned: keys },
       bytesMoved: keys * (valueBytes + `key:${all - 1}`.length),
@@ -143,75 +140,32 @@ class RedisSubject implements Subject {
   async untilMovedKeysDropped(): Promise<void> {}
 
   async stop(): Promise<void> {
-    this.#client?.disconnect();
-    const children = this.#masters.map(({ process }) => process);
-    await killAll(children, this.#folder);
-    this.#masters = [];
+    await this.#client?.close();
+    for (const master of this.#masters.splice(0)) await master.stop();
   }
 
-  async #startMaster(): Promise<Master> {
-    const [port, busPort] = await findFreePorts(2);
-    const child = spawnRedisClusterNode({ port: port!, busPort: busPort!, directory: this.#folder.path });
-    const master = { port: port!, process: child, cli: this.#program.cli };
+  async #startMaster(): Promise<Servers> {
+    const master = await startRedisServers(1, [], { isClustered: true });
     this.#masters.push(master);
-    await waitFor(() => command(master, "ping").then(isPong, () => false), {
-      what: `${this.#program.product} on port ${port}`,
-      intervalMs: 20,
-    });
     return master;
   }
-
-  #tool(verb: string, ...args: readonly string[]): Promise<unknown> {
-    return run(this.#program.cli, ["--cluster", verb, ...args], {
-      timeout: TOOL_TIMEOUT_MS,
-      maxBuffer: 64 * 1024 ** 2,
-    });
-  }
-
-  /** Waits until every master knows all the others and sees all slots served. */
-  async #untilAgreed(): Promise<void> {
-    const isAgreed = async (): Promise<boolean> => {
-      const infos = await Promise.all(this.#masters.map((master) => command(master, "cluster", "info")));
-      return infos.every(
-        (info) =>
-          info.includes("cluster_state:ok") && info.includes(`cluster_known_nodes:${this.#masters.length}\r`),
-      );
-    };
-    await waitFor(isAgreed, { what: "the masters to agree", intervalMs: 50 });
-  }
-
-  #makeTarget(): LoadTarget {
-    const client = (): Ioredis => this.#client!;
-    const get = async (key: string): Promise<unknown> => {
-      const text = await client().get(key);
-      if (text === null) return undefined;
-      return key.startsWith("counter:") ? Number(text) : text;
-    };
-    return {
-      get,
-      set: (key, value) => client().set(key, value),
-      delete: (key) => client().del(key),
-      increment: (key) => client().incr(key),
-      // A Redis Cluster command cannot span hash slots, so send one command per key. ioredis pipelines them.
-      getMany: (keys) => Promise.all(keys.map(get)),
-      setMany: (entries) => Promise.all(entries.map(([key, value]) => client().set(key, value))),
-    };
-  }
 }
 
-function addressOf({ port }: { readonly port: number }): string {
-  return `127.0.0.1:${port}`;
+/** The ledger of writes expects `undefined` for a miss, and a counter as a number. */
+function withRingholdValues(client: Target): LoadTarget {
+  const get = async (key: string): Promise<unknown> => {
+    const text = await client.get(key);
+    if (text === null) return undefined;
+    return key.startsWith("counter:") ? Number(text) : text;
+  };
+  return { ...client, get, getMany: (keys) => Promise.all(keys.map(get)) };
 }
 
-async function command({ port, cli }: Master, ...words: readonly string[]): Promise<string> {
-  return (await run(cli, ["-p", `${port}`, ...words], { timeout: 10_000 })).stdout;
+function addressOf({ addresses }: Servers): string {
+  return addresses.join();
 }
 
-function isPong(answer: string): boolean {
-  return answer.trim() === "PONG";
-}
-
-async function keysOf(masters: readonly Master[]): Promise<number> {
-  const sizes = await Promise.all(masters.map((master) => command(master, "dbsize")));
+async function keysOf(masters: readonly Servers[]): Promise<number> {
+  const sizes = await Promise.all(masters.map((master) => askRedis(addressOf(master), "dbsize")));
   return sizes.reduce((sum, size) => sum + Number(size), 0);
 }

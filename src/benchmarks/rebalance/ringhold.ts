@@ -1,8 +1,6 @@
 // Runs the rebalance benchmark on Ringhold, using a local cluster of real processes. Each node's status says
 // how much data it has copied. The expected amount is computed by comparing the old and the new hash ring.
 
-import { join } from "node:path";
-import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import { describeProgress } from "../../core/rebalance/copy-progress.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";
@@ -10,10 +8,11 @@ import { idealMovedCopiesShare, movedCopiesShare } from "../../core/ring/ring-di
 import type { NodeStatus } from "../../core/status.ts";
 import { type Cache, connect } from "../../index.ts";
 import { loadHashes } from "../../io/hashes.ts";
-import { LocalCluster } from "../../local/local-cluster.ts";
+import type { LocalCluster } from "../../local/local-cluster.ts";
 import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
-import { type TemporaryFolder, temporaryFolder } from "../leftovers.ts";
+import { startRingholdNodes, stopOnFailure } from "../peers/start-servers.ts";
+import { ringMembersOf } from "../traffic/moved-keys.ts";
 import { Filler } from "./filler.ts";
 import { changeOf } from "./steps.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
@@ -31,41 +30,27 @@ export async function startRinghold(
   options: SubjectOptions,
   onFill?: (share: number) => void,
 ): Promise<Subject> {
-  const folder = temporaryFolder("ringhold-rebalance-");
   const isFull = options.fullBytes !== undefined;
   const nodeArguments = [
     ...["--replicas", String(options.copies), "--dead-grace", `${DEAD_GRACE_MS}ms`],
     ...["--memory", isFull ? `${options.fullBytes}b` : "1gb", "--log-level", "warn"],
   ];
-  let cache: Cache | undefined;
-  let cluster: LocalCluster | undefined;
-  try {
-    cluster = await LocalCluster.start({
-      stateDirectory: folder.path,
-      nodes: options.nodes,
-      zones: options.zones,
-      basePort: 0,
-      nodeArguments,
-      ...(isFull && { dataDirectory: join(folder.path, "data") }),
-    });
-    await cluster.untilSafe();
-    cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
-    const filler = isFull ? new Filler(cache, options) : undefined;
-    await filler?.start(onFill);
-    return new RingholdSubject({ cluster, cache, options, folder, filler });
-  } catch (error) {
-    await cache?.close();
-    await cluster?.stop();
-    folder.remove();
-    throw error;
-  }
+  const { nodes, zones } = options;
+  const { cluster, stop } = await startRingholdNodes(nodes, nodeArguments, { zones, hasSnapshots: isFull });
+  const cache = await stopOnFailure({ stop }, () =>
+    connect(cluster.url(), { timeout: options.callTimeoutMs }),
+  );
+  const filler = isFull ? new Filler(cache, options) : undefined;
+  const subject = new RingholdSubject({ cluster, cache, options, filler, stopNodes: stop });
+  await stopOnFailure(subject, async () => filler?.start(onFill));
+  return subject;
 }
 
 interface Parts {
   readonly cluster: LocalCluster;
   readonly cache: Cache;
   readonly options: SubjectOptions;
-  readonly folder: TemporaryFolder;
+  readonly stopNodes: () => Promise<void>;
   readonly filler: Filler | undefined;
 }
 
@@ -194,11 +179,10 @@ class RingholdSubject implements Subject {
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;
-    const { cache, cluster, folder, filler } = this.#parts;
+    const { cache, filler, stopNodes } = this.#parts;
     filler?.stop();
     await cache.close();
-    await cluster.stop();
-    folder.remove();
+    await stopNodes();
   }
 
   #statuses(): Promise<Map<string, NodeStatus>> {
@@ -210,8 +194,5 @@ class RingholdSubject implements Subject {
 async function ringOf(statuses: ReadonlyMap<string, NodeStatus>): Promise<Ring> {
   const status = [...statuses.values()].find(({ ringId, isReady }) => ringId !== "" && isReady);
   if (status === undefined) throw new Error("No node has joined the cluster yet");
-  const members = status.members
-    .filter(({ ringState }) => isInRing(ringState))
-    .map(({ id, weight, zone }) => ({ id: id as MemberId, weight, zone }));
-  return Ring.build(members, ringParameters(status.replicas), await loadHashes());
+  return Ring.build(ringMembersOf(status), ringParameters(status.replicas), await loadHashes());
 }

@@ -3,9 +3,9 @@
 // follow a fixed schedule (open loop).
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { withBulkRetries } from "../load/bulk-retries.ts";
+import { percentOf, withProgress } from "../progress.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load-generator.ts";
-import { withBulkRetries } from "./bulk-retries.ts";
-import { percentOf, withProgress } from "./progress.ts";
 import { saturationWarning } from "./saturation.ts";
 import type { Moved, Step, Subject } from "./system-under-test.ts";
 import { type Bucket, type SpanStats, Timeline } from "./timeline.ts";

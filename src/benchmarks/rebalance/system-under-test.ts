@@ -1,7 +1,7 @@
 // The system under test in the rebalance benchmark: a cluster whose nodes can be added and removed, and a
 // client for it. Implemented for Ringhold and for Redis Cluster.
 
-import type { LoadTarget } from "../traffic/load-generator.ts";
+import type { LoadTarget } from "../load/client-interface.ts";
 
 export interface SubjectOptions {
   readonly nodes: number;

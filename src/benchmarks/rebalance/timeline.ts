@@ -17,14 +17,9 @@ export interface SpanStats {
 }
 
 /** Call statistics for one time interval, which is one point of the latency chart. */
-export interface Bucket {
+export interface Bucket extends SpanStats {
   /** Start of the bucket, in seconds since the start of the chart. */
   readonly atSeconds: number;
-  readonly calls: number;
-  readonly failed: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  readonly maxMs: number;
 }
 
 export class Timeline {
@@ -41,45 +36,30 @@ export class Timeline {
 
   /** Returns statistics for the calls scheduled from `fromMs` (inclusive) to `toMs` (exclusive). */
   span(fromMs: number, toMs: number): SpanStats {
-    const took: number[] = [];
+    return this.buckets(fromMs, toMs, toMs - fromMs)[0] ?? this.#statsOf([]);
+  }
+
+  /** Returns statistics for each `bucketMs` interval of the time span; zeros for an empty bucket. */
+  buckets(fromMs: number, toMs: number, bucketMs: number): Bucket[] {
+    const calls = Array.from({ length: Math.ceil((toMs - fromMs) / bucketMs) }, (): number[] => []);
+    for (const [index, dueMs] of this.#dueMs.entries())
+      calls[Math.floor((dueMs - fromMs) / bucketMs)]?.push(index);
+    return calls.map((indexes, bucket) => ({
+      atSeconds: (bucket * bucketMs) / 1000,
+      ...this.#statsOf(indexes),
+    }));
+  }
+
+  #statsOf(indexes: readonly number[]): SpanStats {
     const counts: Record<CallOutcome, number> = { ok: 0, failed: 0, missed: 0, stale: 0 };
-    for (let index = 0; index < this.#dueMs.length; index++) {
-      const dueMs = this.#dueMs[index]!;
-      if (dueMs < fromMs || dueMs >= toMs) continue;
-      took.push(this.#tookMs[index]!);
-      counts[this.#outcomes[index]!]++;
-    }
-    took.sort((a, b) => a - b);
+    for (const index of indexes) counts[this.#outcomes[index]!]++;
+    const took = indexes.map((index) => this.#tookMs[index]!).sort((a, b) => a - b);
     return {
       calls: took.length,
       ...{ failed: counts.failed, missed: counts.missed, stale: counts.stale },
       ...{ p50Ms: percentile(took, 50), p99Ms: percentile(took, 99), p999Ms: percentile(took, 99.9) },
       maxMs: took.at(-1) ?? 0,
     };
-  }
-
-  /** Returns statistics for each `bucketMs` interval of the time span; zeros for an empty bucket. */
-  buckets(fromMs: number, toMs: number, bucketMs: number): Bucket[] {
-    const count = Math.max(0, Math.ceil((toMs - fromMs) / bucketMs));
-    const took: number[][] = Array.from({ length: count }, () => []);
-    const failed = new Array<number>(count).fill(0);
-    for (let index = 0; index < this.#dueMs.length; index++) {
-      const bucket = Math.floor((this.#dueMs[index]! - fromMs) / bucketMs);
-      if (bucket < 0 || bucket >= count) continue;
-      took[bucket]!.push(this.#tookMs[index]!);
-      if (this.#outcomes[index] === "failed") failed[bucket]! += 1;
-    }
-    return took.map((times, bucket) => {
-      times.sort((a, b) => a - b);
-      return {
-        atSeconds: (bucket * bucketMs) / 1000,
-        calls: times.length,
-        failed: failed[bucket]!,
-        p50Ms: percentile(times, 50),
-        p99Ms: percentile(times, 99),
-        maxMs: times.at(-1) ?? 0,
-      };
-    });
   }
 }
 

@@ -2,13 +2,10 @@
 // Baseline: modulo hashing. Ideal: every node holds its share, and only the copies of that one node move.
 // The figures are computed with the cluster's own ring, and do not depend on the machine.
 
-import { parseArgs } from "node:util";
 import { type Column, countOf, formatPercent, renderTable } from "../../base/text/text-table.ts";
 import { RING_MEMBERS_MAX } from "../../core/ring/ring.ts";
 import { loadHashes } from "../../io/hashes.ts";
-import { parsePositiveInteger, parseReplicas, runBenchmark } from "../arguments.ts";
 import { maybeSaveChart } from "../svg.ts";
-import { RING_USAGE } from "../usage.ts";
 import { ringChart } from "./chart.ts";
 import { buildRings, type Figures, figuresOf } from "./layouts.ts";
 
@@ -16,16 +13,6 @@ import { buildRings, type Figures, figuresOf } from "./layouts.ts";
 const NODES_MAX = RING_MEMBERS_MAX - 1;
 /** More sizes are refused: all their rings are held at once. */
 const SIZES_MAX = 128;
-const WEIGHT_MAX = 64;
-
-const OPTIONS = {
-  nodes: { type: "string", default: "5,10,50" },
-  replicas: { type: "string" },
-  zones: { type: "string" },
-  weights: { type: "string" },
-  svg: { type: "string", default: "" },
-  json: { type: "boolean", default: false },
-} as const;
 
 interface Settings {
   /** For each ring, the number of nodes in each zone. */
@@ -36,19 +23,15 @@ interface Settings {
   readonly isJson: boolean;
 }
 
-/** Runs `ringhold bench ring`, and returns the exit code. */
-export function runRing(args: readonly string[]): Promise<number> {
-  return runBenchmark({ help: RING_USAGE, read: readSettings, run: measure }, args);
-}
-
-async function measure(settings: Settings): Promise<void> {
+/** Runs `ringhold bench ring`. Returns false if the chart cannot be written. */
+export async function runRing(settings: Settings): Promise<boolean> {
   const { layouts, replicas, weights, svgFile, isJson } = settings;
   const hashes = await loadHashes();
   const rings = layouts.map((zones) => buildRings({ zones, replicas, weights }, hashes));
   const results = rings.map(figuresOf);
   const text = isJson ? JSON.stringify({ replicas, weights, results }) : render(results, replicas);
   process.stdout.write(`${text}\n`);
-  if (svgFile !== "" && !maybeSaveChart(ringChart(rings), settings)) process.exitCode = 1;
+  return svgFile === "" || maybeSaveChart(ringChart(rings), settings);
 }
 
 function render(results: readonly Figures[], replicas: number): string {
@@ -82,37 +65,18 @@ function render(results: readonly Figures[], replicas: number): string {
   ].join("\n");
 }
 
-function readSettings(args: readonly string[]): Settings {
-  const { values } = parseArgs({ args: [...args], options: OPTIONS });
-  const zoneCount = values.zones === undefined ? undefined : parsePositiveInteger("zones", values.zones);
-  const sizes = itemsOf(values.nodes);
+/** Returns the layouts for `--nodes` and `--zones`. @throws {Error} naming the option to change */
+export function layoutsOf(sizes: Settings["layouts"], zoneCount: number | undefined): Settings["layouts"] {
   if (sizes.length > SIZES_MAX)
     throw new Error(`--nodes takes at most ${SIZES_MAX} sizes, received ${sizes.length}`);
-  const weights = values.weights === undefined ? [] : itemsOf(values.weights);
-  return {
-    layouts: sizes.map((size) => parseLayout(size, zoneCount)),
-    replicas: parseReplicas(values.replicas),
-    weights: weights.map((weight) => parsePositiveInteger("weights", weight, WEIGHT_MAX)),
-    svgFile: values.svg,
-    isJson: values.json,
-  };
-}
-
-/** Splits a list. PowerShell turns the commas of an unquoted argument into spaces. */
-function itemsOf(list: string): string[] {
-  return list.replaceAll(/\s*\+\s*/g, "+").match(/[^\s,]+/g) ?? [list];
-}
-
-/** Parses one size, such as `10` or `3+3+1`, to the number of nodes in each zone. */
-function parseLayout(size: string, zoneCount: number | undefined): number[] {
-  // In a list, 1,024 would be two sizes.
-  if (/^0\d/.test(size))
-    throw new Error(`--nodes is a list: write a size without a comma, received ,${size}`);
-  const zones = size.split("+").map((part) => parsePositiveInteger("nodes", part, NODES_MAX));
-  const nodes = parsePositiveInteger("nodes", `${zones.reduce((sum, each) => sum + each)}`, NODES_MAX);
-  if (zoneCount === undefined) return zones;
-  if (zones.length > 1) throw new Error(`--nodes ${size} names its zones already: omit --zones`);
-  if (zoneCount > nodes)
-    throw new Error(`--zones ${zoneCount} is more than the ${countOf(nodes, "node")} of a size in --nodes`);
-  return Array.from({ length: zoneCount }, (_, zone) => Math.ceil((nodes - zone) / zoneCount));
+  return sizes.map((zones) => {
+    const nodes = zones.reduce((sum, each) => sum + each);
+    if (nodes > NODES_MAX)
+      throw new Error(`--nodes must be a whole number from 1 to ${NODES_MAX}, received ${nodes}`);
+    if (zoneCount === undefined) return zones;
+    if (zones.length > 1) throw new Error(`--nodes ${zones.join("+")} names its zones already: omit --zones`);
+    if (zoneCount > nodes)
+      throw new Error(`--zones ${zoneCount} is more than the ${countOf(nodes, "node")} of a size in --nodes`);
+    return Array.from({ length: zoneCount }, (_, zone) => Math.ceil((nodes - zone) / zoneCount));
+  });
 }

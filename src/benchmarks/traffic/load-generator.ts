@@ -1,25 +1,16 @@
 // Load generator: many callers in this process make mixed calls at a steady rate, and the data is verified
 // afterwards.
 //
-// The load is an open loop (`paced-load.ts`). Each
-// simulated caller makes one call at a time, and queues the calls that fall due meanwhile. Only one caller
-// writes each key, so the key's expected final value is known.
+// The load is an open loop (`load-driver.ts`). Each simulated caller makes one call at a time, and queues the
+// calls that fall due meanwhile. Only one caller writes each key, so the key's expected final value is known.
 
 import { CacheError } from "../../base/errors.ts";
 import { Prng } from "../../base/hashing/prng.ts";
 import { Histogram } from "../../base/structures/histogram.ts";
-import { PacedLoad } from "./paced-load.ts";
+import type { LoadTarget } from "../load/client-interface.ts";
+import { causeOf, LoadDriver } from "../load/load-driver.ts";
+import { drawOperations } from "../load/mix.ts";
 import { CounterLedger, type Finding, Ledger, ledgerValue, type WriteOutcome } from "./write-ledger.ts";
-
-/** The cache methods that the load generator calls. Ringhold's `Cache` implements this interface. */
-export interface LoadTarget {
-  get(key: string): Promise<unknown>;
-  set(key: string, value: string): Promise<unknown>;
-  delete(key: string): Promise<unknown>;
-  increment(key: string): Promise<number>;
-  getMany(keys: readonly string[]): Promise<readonly unknown[]>;
-  setMany(entries: readonly (readonly [string, string])[]): Promise<unknown>;
-}
 
 export const LOAD_CALLS = ["get", "set", "delete", "increment"] as const;
 export type LoadCall = (typeof LOAD_CALLS)[number];
@@ -96,7 +87,16 @@ export interface Verdict {
   readonly examples: readonly string[];
 }
 
-const DEFAULT_MIX: Readonly<Record<LoadCall, number>> = { get: 70, set: 25, delete: 2, increment: 3 };
+const DEFAULTS: Required<LoadOptions> = {
+  rate: 2000,
+  callers: 64,
+  keys: 10_000,
+  valueBytes: 100,
+  mix: { get: 70, set: 25, delete: 2, increment: 3 },
+  seed: 1,
+  queueMax: 10_000,
+  onCall: () => {},
+};
 /** Keys per `setMany` or `getMany` call when filling and verifying the cache. */
 const BATCH = 500;
 /** While the servers' JIT warms up, `fill` sends this many batches one by one, and then four at a time. */
@@ -121,25 +121,16 @@ export class LoadGenerator {
   #latencies = new Histogram();
   #counts = zeroCounts();
   readonly #callers: Caller[];
-  readonly #mixTotal: number;
+  readonly #nextKind: () => LoadCall;
   #phaseSilenceMaxMs = 0;
   #sinceMs = performance.now();
-  #load: PacedLoad | undefined;
+  #load: LoadDriver | undefined;
 
   constructor(target: LoadTarget, options: LoadOptions = {}) {
     this.#target = target;
-    this.#options = {
-      rate: options.rate ?? 2000,
-      callers: options.callers ?? 64,
-      keys: options.keys ?? 10_000,
-      valueBytes: options.valueBytes ?? 100,
-      mix: options.mix ?? DEFAULT_MIX,
-      seed: options.seed ?? 1,
-      queueMax: options.queueMax ?? 10_000,
-      onCall: options.onCall ?? (() => {}),
-    };
+    this.#options = { ...DEFAULTS, ...options };
     this.#prng = new Prng(this.#options.seed).fork("load");
-    this.#mixTotal = LOAD_CALLS.reduce((sum, call) => sum + this.#options.mix[call], 0);
+    this.#nextKind = drawOperations(this.#options.mix, this.#prng) as () => LoadCall;
     this.#callers = Array.from({ length: this.#options.callers }, (_, index) => ({
       index,
       due: [],
@@ -167,9 +158,10 @@ export class LoadGenerator {
   start(): void {
     if (this.#load !== undefined) return;
     this.#sinceMs = performance.now();
-    this.#load = new PacedLoad(this.#options, (dueMs, index) =>
-      this.#offer(this.#callers[index % this.#callers.length]!, dueMs),
-    );
+    this.#load = new LoadDriver({
+      rate: this.#options.rate,
+      make: (index, dueMs) => this.#offer(this.#callers[index % this.#callers.length]!, dueMs),
+    });
   }
 
   /** Stops making calls, waits for calls in flight, and returns the results since the last `takeResult`. */
@@ -255,14 +247,14 @@ export class LoadGenerator {
     }
   }
 
-  #offer(caller: Caller, dueMs: number): Promise<void> | undefined {
+  async #offer(caller: Caller, dueMs: number): Promise<void> {
     this.#counts.ownDelayMaxMs = Math.max(this.#counts.ownDelayMaxMs, performance.now() - dueMs);
     if (caller.due.length >= this.#options.queueMax) {
       this.#counts.skipped++;
-      return undefined;
+      return;
     }
     caller.due.push(dueMs);
-    return caller.isBusy ? undefined : this.#serve(caller);
+    if (!caller.isBusy) await this.#serve(caller);
   }
 
   /** Makes the caller's queued calls one at a time. Never rejects. */
@@ -286,7 +278,7 @@ export class LoadGenerator {
   }
 
   async #call(caller: Caller): Promise<CallOutcome> {
-    const kind = this.#pickKind();
+    const kind = this.#nextKind();
     this.#counts.callsByKind[kind]++;
     try {
       if (kind === "get") return await this.#read();
@@ -295,7 +287,7 @@ export class LoadGenerator {
       return "ok";
     } catch (error) {
       this.#counts.failed++;
-      const code = error instanceof CacheError ? error.code : error instanceof Error ? error.name : "unknown";
+      const code = causeOf(error);
       this.#counts.failedByCode[code] = (this.#counts.failedByCode[code] ?? 0) + 1;
       if (this.#counts.failures.length < EXAMPLES_MAX)
         this.#counts.failures.push(`${kind}: ${code} ${messageOf(error)}`);
@@ -319,33 +311,18 @@ export class LoadGenerator {
     return outcome;
   }
 
-  async #write(caller: Caller, isDelete: boolean): Promise<void> {
+  #write(caller: Caller, isDelete: boolean): Promise<void> {
     const write = this.#ledger.begin(this.#ownKey(caller), { isDelete });
-    let end: WriteOutcome = "acknowledged";
-    try {
-      if (isDelete) await this.#target.delete(write.key);
-      else {
-        await this.#target.set(write.key, ledgerValue(write.key, write.sequence, this.#options.valueBytes));
-      }
-    } catch (error) {
-      end = endOf(error);
-      throw error;
-    } finally {
-      this.#ledger.settle(write, end);
-    }
+    const { key, sequence } = write;
+    const call = isDelete
+      ? this.#target.delete(key)
+      : this.#target.set(key, ledgerValue(key, sequence, this.#options.valueBytes));
+    return recordOutcome(call, (outcome) => this.#ledger.settle(write, outcome));
   }
 
-  async #increment(caller: Caller): Promise<void> {
+  #increment(caller: Caller): Promise<void> {
     const key = `counter:${caller.index}`;
-    let end: WriteOutcome = "acknowledged";
-    try {
-      await this.#target.increment(key);
-    } catch (error) {
-      end = endOf(error);
-      throw error;
-    } finally {
-      this.#counters.settle(key, end);
-    }
+    return recordOutcome(this.#target.increment(key), (outcome) => this.#counters.settle(key, outcome));
   }
 
   /** Picks a random key that this caller owns. With n callers, caller i owns keys i, i + n, i + 2n, ... */
@@ -353,15 +330,6 @@ export class LoadGenerator {
     const { callers, keys } = this.#options;
     const own = Math.max(1, Math.ceil((keys - caller.index) / callers));
     return `key:${caller.index + callers * this.#prng.below(own)}`;
-  }
-
-  #pickKind(): LoadCall {
-    let number = this.#prng.float() * this.#mixTotal;
-    for (const call of LOAD_CALLS) {
-      number -= this.#options.mix[call];
-      if (number < 0) return call;
-    }
-    return "get";
   }
 }
 
@@ -374,9 +342,16 @@ function zeroCounts() {
   };
 }
 
-/** Classifies a failed write: it may have been applied, unless its error says that it was not. */
-function endOf(error: unknown): WriteOutcome {
-  return error instanceof CacheError && error.applied === "no" ? "no" : "maybe";
+/** Resolves as the write does. A failed one may have been applied, unless its error says that it was not. */
+async function recordOutcome(
+  write: Promise<unknown>,
+  record: (outcome: WriteOutcome) => void,
+): Promise<void> {
+  await write.catch((error: unknown) => {
+    record(error instanceof CacheError && error.applied === "no" ? "no" : "maybe");
+    throw error;
+  });
+  record("acknowledged");
 }
 
 function messageOf(error: unknown): string {

@@ -4,8 +4,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ClientTask } from "../../benchmarks/load/client-process.ts";
-import { fillKeys, measurePhases } from "../../benchmarks/load/fleet.ts";
+import { type ClientTask, fillKeys, measurePhases } from "../../benchmarks/load/fleet.ts";
 import { describeFailures } from "../../benchmarks/load/measurement.ts";
 import { sleep } from "../../io/time/real-timers.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
@@ -46,7 +45,7 @@ async function measureOn(
   const addresses = cluster.nodes().map(({ address }) => address);
   const keys = Math.min(KEYS_MAX, Math.ceil(DATA_BYTES_MAX / valueBytes));
   const taskOf = (operation: "get" | "set"): ClientTask => ({
-    target: { client: "ringhold", addresses, pids: [], ttlMs: 3_600_000 },
+    target: { client: "ringhold", addresses, timeoutMs: 5_000, ttlMs: 3_600_000 },
     work: { ...LOAD, operation, keys, valueBytes },
   });
   onProgress("measuring reads, then writes");

@@ -238,7 +238,7 @@ describe("ringhold", () => {
     for (const name of ["load", "rebalance", "failover", "ring"]) {
       const { code, stderr } = await ringhold(["bench", name, "--frob"]);
 
-      expect(stderr).toMatch(/Unknown option '--frob'/);
+      expect(stderr).toMatch(/unknown option '--frob'/);
       expect(stderr).toMatch(new RegExp(`usage: ringhold bench ${name}`, "i"));
       expect(code).toBe(2);
     }
@@ -296,10 +296,10 @@ describe("ringhold", () => {
   });
 
   test.each<[string, readonly string[], RegExp]>([
-    ["a warm-up that is no number", ["--warmup", "abc"], /--warmup must be a number/],
-    ["half a node", ["--nodes", "1.5"], /--nodes must be/],
-    ["no caller", ["--outstanding", "0"], /--outstanding must be/],
-    ["a server that is none", ["--server", "http://x"], /--server must be/],
+    ["a warm-up that is no number", ["--warmup", "abc"], /--warmup.* must be a number/],
+    ["half a node", ["--nodes", "1.5"], /--nodes.* must be/],
+    ["no caller", ["--outstanding", "0"], /--outstanding.* must be/],
+    ["a server that is none", ["--server", "http://x"], /--server.* must be/],
     ["another cache's client and no servers", ["--client", "ioredis"], /--client ioredis needs --server/],
     [
       "an operation that the client lacks",

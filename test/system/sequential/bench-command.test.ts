@@ -43,7 +43,7 @@ test("bench load --mix makes each call from several processes, and leaves only k
 
 test.each([
   ["--mix get:1 --operation set", /either --operation or --mix/],
-  ["--zipf 1,2", /--zipf must be/],
+  ["--zipf 1,2", /--zipf.* must be/],
   ["--processes 4 --outstanding 2", /at least --processes/],
 ])("bench load exits 2 when given %s", async (flags, message) => {
   const { code, stderr } = await ringhold(["bench", "load", ...flags.split(" ")]);
@@ -57,7 +57,7 @@ test("bench load exits 1 with its client's error when the server refuses the cli
 
   const { code, stderr } = await ringhold(["bench", "load", "--keys", "10", "--server", node.url]);
 
-  expect(stderr).toMatch(/exited with code 1: .*secret/);
+  expect(stderr).toMatch(/^error: .*secret/);
   expect(code).toBe(1);
 });
 

@@ -2,8 +2,8 @@
 // the test's own clock, whatever happens to the nodes.
 
 import { expect, test, vi } from "vitest";
-import { callAtRate } from "../../../bench/lib/call-at-rate.ts";
 import { Prng } from "../../../src/base/hashing/prng.ts";
+import { drive } from "../../../src/benchmarks/load/load-driver.ts";
 import { type Cache, CacheError, connect } from "../../../src/index.ts";
 import { startCluster } from "../../../src/testing/index.ts";
 
@@ -97,13 +97,13 @@ test("ten clients read nothing older than allowed while a node is paused and ano
   const read = () => written.read(readers[reads++ % readers.length]!, Math.floor(KEYS ** prng.float()) - 1);
   const runLoad = () =>
     Promise.all([
-      callAtRate({ ms: RUN_MS, rate: READS_A_SECOND, make: read }),
-      callAtRate({ ms: RUN_MS, rate: WRITES_A_SECOND, make: (index) => written.write(cache, index % KEYS) }),
+      drive({ ms: RUN_MS, rate: READS_A_SECOND, make: read }),
+      drive({ ms: RUN_MS, rate: WRITES_A_SECOND, make: (index) => written.write(cache, index % KEYS) }),
     ]);
   const hits = () => readers.reduce((sum, reader) => sum + reader.stats().near.hits, 0);
   const [, broken] = await Promise.all([
     runLoad(),
-    callAtRate({
+    drive({
       ms: RUN_MS,
       rate: 1,
       make: async (second) => faults.find(({ atMs }) => atMs === second * 1_000)?.make(),
@@ -115,7 +115,7 @@ test("ten clients read nothing older than allowed while a node is paused and ano
   const checkedHits = hits();
   await Promise.all(readers.map((reader) => reader.close()));
 
-  expect(broken.failed).toEqual({});
+  expect(broken.failures).toEqual({});
   expect(written.failures.slice(0, 10)).toEqual([]);
   // Make sure that the test proved something: a stale read needs both writes and near cache hits.
   expect(unansweredShare).toBeLessThan(0.05);

@@ -5,7 +5,8 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Redis } from "ioredis6";
-import { LoadGenerator, type LoadTarget } from "../../../src/benchmarks/traffic/load-generator.ts";
+import type { LoadTarget } from "../../../src/benchmarks/load/client-interface.ts";
+import { LoadGenerator } from "../../../src/benchmarks/traffic/load-generator.ts";
 import type { Cache, connect } from "../../../src/index.ts";
 import { keepPromises } from "./promises.ts";
 

@@ -2,8 +2,8 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
-import { withBulkRetries } from "../../../src/benchmarks/rebalance/bulk-retries.ts";
-import { withProgress } from "../../../src/benchmarks/rebalance/progress.ts";
+import { withBulkRetries } from "../../../src/benchmarks/load/bulk-retries.ts";
+import { withProgress } from "../../../src/benchmarks/progress.ts";
 import { saturationWarning } from "../../../src/benchmarks/rebalance/saturation.ts";
 
 test("withBulkRetries repeats a batch that timed out, but neither a refused one nor a measured call", async () => {

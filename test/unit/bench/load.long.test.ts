@@ -1,17 +1,23 @@
 // Smoke tests of the benchmarks. They check that short runs give consistent results, and ignore speed.
 
 import { describe, expect, test, vi } from "vitest";
-import { hasClient, openTarget } from "../../../src/benchmarks/load/clients.ts";
+import type { Target } from "../../../src/benchmarks/load/client-interface.ts";
+import { openTarget } from "../../../src/benchmarks/load/clients.ts";
 import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu-time.ts";
-import { measure } from "../../../src/benchmarks/load/load-run.ts";
-import { fill, keyOf } from "../../../src/benchmarks/load/workload.ts";
+import { drive } from "../../../src/benchmarks/load/load-driver.ts";
+import { summarize } from "../../../src/benchmarks/load/measurement.ts";
+import { fill, keyOf, loadOf, type Work } from "../../../src/benchmarks/load/workload.ts";
 
 // A busy machine may complete no call in such a short run, so the tests repeat it until it counts some.
 const WORK = { valueBytes: 100, keys: 200, outstanding: 8, warmupMs: 20, measureMs: 60 } as const;
 
-describe("measure", () => {
+async function measure(target: Target, work: Work) {
+  return summarize([await drive({ ...loadOf(target, work), ms: work.measureMs })]);
+}
+
+describe("A workload", () => {
   test("counts calls, and finds all values right, against a client that asks nobody", async () => {
-    const target = await openTarget({ client: "null", addresses: [], pids: [] });
+    const target = await openTarget({ client: "null", addresses: [] });
     await fill(target, WORK);
 
     const result = await vi.waitUntil(async () => {
@@ -24,7 +30,7 @@ describe("measure", () => {
   });
 
   test("counts values that are not what was stored", async () => {
-    const target = await openTarget({ client: "null", addresses: [], pids: [] });
+    const target = await openTarget({ client: "null", addresses: [] });
 
     await vi.waitFor(async () => {
       const result = await measure(target, { ...WORK, operation: "getMany", batch: 10 });
@@ -34,7 +40,7 @@ describe("measure", () => {
   });
 
   test("keeps to the rate of an open loop", async () => {
-    const target = await openTarget({ client: "null", addresses: [], pids: [] });
+    const target = await openTarget({ client: "null", addresses: [] });
     await fill(target, WORK);
 
     await vi.waitFor(async () => {
@@ -56,9 +62,4 @@ test("keyOf makes keys of 24 bytes that differ by size and number", () => {
 test("cpuMicrosOf sees this process work and knows nothing of one that is not there", () => {
   expect(cpuMicrosOf([process.pid])).toBeGreaterThan(0);
   expect(cpuMicrosOf([2 ** 22 + 1])).toBe(0);
-});
-
-test("hasClient returns true for clients that need no package", () => {
-  expect(hasClient("null")).toBe(true);
-  expect(hasClient("ringhold")).toBe(true);
 });

@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { describeEnvironment } from "../../../src/benchmarks/environment.ts";
 import { svgChart, terminalChart } from "../../../src/benchmarks/rebalance/chart.ts";
-import { describeEnvironment } from "../../../src/benchmarks/rebalance/environment.ts";
 import {
   disturbances,
   isClean,

@@ -2,12 +2,12 @@
 
 import { readFileSync } from "node:fs";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import type { Caller } from "../../../bench/report/caller.ts";
 import { type Application, type Comparison, compare, type Turn } from "../../../bench/report/comparison.ts";
 import { costSummary, costTable } from "../../../bench/report/cost-table.ts";
 import { eachRound, failedOf, percent, spread } from "../../../bench/report/figures.ts";
 import { renderMarkdown, withBlock, withSummary } from "../../../bench/report/markdown.ts";
 import { alternate, MAIN_SIDES, noRuns } from "../../../bench/report/method.ts";
-import type { Callers, Phase } from "../../../bench/report/overload/callers.ts";
 import { offerTwiceCapacity } from "../../../bench/report/overload/goodput.ts";
 import { SUMMARY_LABELS } from "../../../bench/report/summary.ts";
 import { TABLE_NAMES } from "../../../bench/report/table.ts";
@@ -16,6 +16,7 @@ import { joinTable } from "../../../bench/report/tables/join.ts";
 import { killTable } from "../../../bench/report/tables/kill.ts";
 import { warmUp } from "../../../bench/report/warm-up.ts";
 import type { FailoverResult } from "../../../src/benchmarks/failover.ts";
+import type { Pace } from "../../../src/benchmarks/load/load-driver.ts";
 
 const block = (name: string, text: string): string =>
   `<!-- report:${name} -->\n${text}\n<!-- /report:${name} -->\n`;
@@ -177,18 +178,18 @@ test("jobTable gives the medians beside the job of sets to the README, and names
 describe("offerTwiceCapacity", () => {
   /** Loads a cache that serves 100 calls a second in a closed loop, and `serve(rate)` in an open one. */
   const offerTo = (serve: (rate: number) => number) => {
-    const ask = async ({ ms, rate }: Phase) => ({
-      made: ((rate ?? 100) * ms) / 1_000,
-      succeeded: ((rate === undefined ? 100 : serve(rate)) * ms) / 1_000,
-      ...{ refused: 0, p50Ms: 1, lastSuccessMs: ms },
+    const run = async ({ ms = 0, rate }: Pace) => ({
+      calls: ((rate ?? 100) * ms) / 1_000,
+      operations: ((rate === undefined ? 100 : serve(rate)) * ms) / 1_000,
+      lastSuccessMs: ms,
     });
-    return offerTwiceCapacity([{ ask } as Callers], { sets: 0, scale: 1 });
+    return offerTwiceCapacity([{ run } as Caller], 1);
   };
 
   test("raises the capacity and the offer when the closed loop underestimated them", async () => {
     const result = await offerTo((rate) => (rate <= 200 ? 138 : 120));
 
-    expect(result).toMatchObject({ capacity: 138, goodput: 120, reports: [{ made: 2 * 138 * 5 }] });
+    expect(result).toMatchObject({ capacity: 138, goodput: 120, reports: [{ calls: 2 * 138 * 5 }] });
   });
 
   test("keeps the capacity when the cache collapses", async () => {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { allSlots, SLOT_COUNT } from "../../../src/base/ids.ts";
 import { buildRings, figuresOf } from "../../../src/benchmarks/ring/layouts.ts";
-import { runRing } from "../../../src/benchmarks/ring/run.ts";
+import { runProgram } from "../../../src/cli/program.ts";
 import type { Ring } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 
@@ -22,7 +22,7 @@ function movedShare(before: Lists, after: Lists): number {
 
 async function run(...args: string[]) {
   const spies = [process.stdout, process.stderr].map((each) => vi.spyOn(each, "write").mockReturnValue(true));
-  const code = await runRing(args);
+  const code = await runProgram(["bench", "ring", ...args]);
   const [stdout = "", stderr = ""] = spies.map((spy) => spy.mock.calls.flat().join(""));
   vi.restoreAllMocks();
   return { code, stdout, stderr };
@@ -84,11 +84,11 @@ test.each([
   ["--nodes 1024", "--nodes must be a whole number from 1 to 1023"],
   ["--nodes 1000+24", "--nodes must be a whole number from 1 to 1023"],
   ["--nodes 1,000", "without a comma"],
-  ["--nodes ,", "--nodes must be"],
-  ["--zones 1,3", "--zones must be"],
+  ["--nodes ,", "'--nodes <size,...>' argument ',' is invalid"],
+  ["--zones 1,3", "'--zones <count>' argument '1,3' is invalid"],
   ["--zones 6", "more than the 5 nodes"],
   ["--nodes 3+3 --zones 2", "omit --zones"],
-  ["--weights 65", "--weights must be"],
+  ["--weights 65", "from 1 to 64"],
 ])("bench ring %s exits 2, and says '%s'", async (flags, message) => {
   expect(await run(...flags.split(" "))).toEqual({
     code: 2,

@@ -2,11 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
-import {
-  type CallEnd,
-  LoadGenerator,
-  type LoadTarget,
-} from "../../../src/benchmarks/traffic/load-generator.ts";
+import type { LoadTarget } from "../../../src/benchmarks/load/client-interface.ts";
+import { type CallEnd, LoadGenerator } from "../../../src/benchmarks/traffic/load-generator.ts";
 import { waitFor } from "../../../src/local/wait.ts";
 
 /** A correct in-memory cache. The `before` hook runs ahead of every call, and can delay or fail it. */

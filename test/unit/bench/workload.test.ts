@@ -3,18 +3,16 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { Histogram } from "../../../src/base/structures/histogram.ts";
 import type { Target } from "../../../src/benchmarks/load/client-interface.ts";
 import { openTarget } from "../../../src/benchmarks/load/clients.ts";
-import { LoadRun } from "../../../src/benchmarks/load/load-run.ts";
+import { LoadDriver } from "../../../src/benchmarks/load/load-driver.ts";
 import { type Sample, summarize } from "../../../src/benchmarks/load/measurement.ts";
-import { keyOf, type Work } from "../../../src/benchmarks/load/workload.ts";
+import { keyOf, loadOf, type Work } from "../../../src/benchmarks/load/workload.ts";
 
 const WORK: Work = { operation: "get", valueBytes: 4, keys: 100, outstanding: 10, warmupMs: 0, measureMs: 0 };
 
 /** Starts a run on an empty in-memory cache, some of whose calls are replaced. */
-async function startRun(work: Partial<Work>, calls: Partial<Target> = {}, index = 0): Promise<LoadRun> {
-  const target = await openTarget({ client: "null", addresses: [], pids: [] });
-  const run = new LoadRun({ ...target, ...calls }, { ...WORK, ...work }, index);
-  run.start();
-  return run;
+async function startRun(work: Partial<Work>, calls: Partial<Target> = {}, index = 0): Promise<LoadDriver> {
+  const target = await openTarget({ client: "null", addresses: [] });
+  return new LoadDriver(loadOf({ ...target, ...calls }, { ...WORK, ...work }, index));
 }
 
 /** Returns the first key that each caller of a closed loop reads. */
@@ -26,7 +24,7 @@ async function firstKeys(work: Partial<Work>, index = 0): Promise<string[]> {
 
 afterEach(() => vi.restoreAllMocks());
 
-describe("LoadRun", () => {
+describe("loadOf", () => {
   test("divides the callers among the processes, which draw different keys", async () => {
     const keys = await Promise.all([0, 1, 2, 3].map((index) => firstKeys({ processes: 4 }, index)));
 
@@ -81,7 +79,9 @@ test("summarize takes percentiles over the calls of all processes, and adds thei
     return {
       elapsedMs: 500,
       cpuMicros: 100,
+      calls: operations + 2,
       operations,
+      lastSuccessMs: 500,
       failures: { get: 2 },
       latencies: latencies.toData(),
     };

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
-import { packageFolder, packageVersion } from "../../local/package-folder.ts";
+import { packageFolder, packageVersion } from "../local/package-folder.ts";
 
 /** Names the commit only if `folder` is a clone. An installed package lies in the user's own repository. */
 export function describeEnvironment(folder = packageFolder()): string {

@@ -1,15 +1,15 @@
-// The clients whose calls the report measures, each used as an application would: Ringhold stores objects,
-// and the Redis clients store their JSON.
+// The single calls that the report measures, made as an application would: Ringhold stores objects, and the
+// Redis clients store their JSON.
 
 import { randomBytes } from "node:crypto";
-import { createRequire } from "node:module";
-import type { Redis } from "ioredis6";
-import type { connect } from "../../../src/index.ts";
+import { Redis } from "ioredis6";
+import type { Send, Target, TargetSpec } from "../../../src/benchmarks/load/client-interface.ts";
+import type { Load } from "../../../src/benchmarks/load/load-driver.ts";
+import type { Cache } from "../../../src/index.ts";
 import { generateDocuments } from "../../lib/documents.ts";
 import { VALUES } from "../../lib/sample-values.ts";
-import { replicatedWrites, type Send } from "./replicated-writes.ts";
+import { replicatedWrites } from "./replicated-writes.ts";
 
-const require = createRequire(import.meta.url);
 const TTL_SECONDS = 600;
 /** Locks and loaded values have a new key in each call, so they must not last. */
 const BRIEF_MS = 10_000;
@@ -19,19 +19,11 @@ const LIMIT_SCRIPT = `local count = redis.call("incr", KEYS[1])
 if count == 1 then redis.call("pexpire", KEYS[1], ARGV[2]) end
 return count <= tonumber(ARGV[1])`;
 const RELEASE_SCRIPT = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end`;
-const RINGHOLD_OPTIONS = {
-  ringhold: {},
-  "ringhold+async": { write: "async" },
-  "ringhold+near": { near: true },
-} as const;
-const CLIENT_SIDE_CACHE = {
-  RESP: 3,
-  clientSideCache: { ttl: 0, maxEntries: 0, evictPolicy: "LRU" },
-} as const;
+/** The large values of one row, which all fit into a node's default memory with those of the others. */
+const TEXTS_BYTES_MAX = 10_000_000;
 
-export type ClientName = keyof typeof RINGHOLD_OPTIONS | "ioredis" | "ioredis+auto" | "node-redis+near";
 export type Operation = "get" | "set" | "increment" | "rateLimit" | "getOrSet" | "lock";
-export type Calls = Readonly<Record<Operation, (key: string) => Promise<unknown>>>;
+type Calls = Readonly<Record<Operation, (key: string) => Promise<unknown>>>;
 
 export interface Workload {
   readonly operation: Operation;
@@ -43,47 +35,32 @@ export interface Workload {
   readonly awaitsReplica?: boolean;
 }
 
-interface NodeRedis {
-  get(key: string): Promise<string | null>;
-  sendCommand(args: readonly string[]): Promise<unknown>;
-}
-
-interface RedisClient {
-  get(key: string): Promise<string | null>;
-  readonly write: Send;
-}
-
-/** Connects a client. The connection lasts until the process exits. */
-export async function openClient(
-  name: ClientName,
-  addresses: readonly string[],
-  workload: Workload,
-): Promise<Calls> {
+/** Writes the keys that the workload reads, and returns its calls. */
+export async function prepareCalls(target: Target, spec: TargetSpec, workload: Workload): Promise<Load> {
+  const { operation, hasDocuments, textBytes, awaitsReplica } = workload;
   const values = valuesOf(workload);
   let turn = 0;
   const value = (): unknown => values[turn++ % values.length];
-  const url = `redis://${addresses[0]}`;
-  switch (name) {
-    case "ringhold":
-    case "ringhold+async":
-    case "ringhold+near":
-      return openRinghold(addresses, value, name);
-    case "ioredis":
-    case "ioredis+auto": {
-      const library: { Redis: typeof Redis } = require("ioredis6");
-      const client = new library.Redis(url, { enableAutoPipelining: name === "ioredis+auto" });
-      const write: Send = workload.awaitsReplica
-        ? replicatedWrites(new library.Redis(url))
-        : ([command, ...args]) => client.call(command, ...args);
-      return redisCalls({ get: (key) => client.get(key), write }, value, workload);
-    }
-    case "node-redis+near": {
-      const redis: { createClient(options: object): { connect(): Promise<NodeRedis> } } = require("redis6");
-      const client = await redis.createClient({ url, ...CLIENT_SIDE_CACHE }).connect();
-      const write: Send = (command) => client.sendCommand(command.map(String));
-      return redisCalls({ get: (key) => client.get(key), write }, value, workload);
-    }
-  }
+  const write = awaitsReplica ? replicatedWrites(new Redis(`redis://${spec.addresses[0]}`)) : target.send;
+  const calls =
+    write === undefined
+      ? ringholdCalls(target.cache!, value) // it is not a Redis client
+      : await redisCalls({ get: target.get, write }, value, workload);
+  const isCounter = operation === "increment" || operation === "rateLimit";
+  const length = isCounter ? 5_000 : Math.min(200, Math.floor(TEXTS_BYTES_MAX / (textBytes ?? 1)));
+  // Asynchronous writes take turns with default ones, which would have to repair shared keys.
+  const suffix = spec.write === "async" ? "-async" : "";
+  const prefix = `${operation}${suffix}:${textBytes ?? (hasDocuments ? "document" : "small")}`;
+  const keys = Array.from({ length }, (_, index) => `${prefix}:${index}`);
+  if (operation === "get") for (const key of keys) await calls.set(key);
+  const needsNewKeys = operation === "getOrSet" || operation === "lock";
+  let made = 0;
+  const make = async (): Promise<void> => {
+    const key = needsNewKeys ? `${operation}:${process.pid}:${made++}` : keys[made++ % length]!;
+    const answer = await calls[operation](key);
+    if (operation === "get" && !answer) throw new Error("A stored key is missing");
+  };
+  return { make };
 }
 
 function valuesOf({ hasDocuments, textBytes }: Workload): readonly unknown[] {
@@ -91,14 +68,7 @@ function valuesOf({ hasDocuments, textBytes }: Workload): readonly unknown[] {
   return hasDocuments ? Object.values(generateDocuments()) : [VALUES.session];
 }
 
-async function openRinghold(
-  addresses: readonly string[],
-  value: () => unknown,
-  name: keyof typeof RINGHOLD_OPTIONS,
-): Promise<Calls> {
-  // Load the built package rather than the sources, because that is what applications run.
-  const library: { connect: typeof connect } = require("ringhold");
-  const cache = await library.connect({ seeds: addresses, ...RINGHOLD_OPTIONS[name] });
+function ringholdCalls(cache: Cache, value: () => unknown): Calls {
   return {
     get: (key) => cache.get(key),
     set: (key) => cache.set(key, value(), 1_000 * TTL_SECONDS),
@@ -111,7 +81,7 @@ async function openRinghold(
 
 /** `INCR` sets no TTL, and a miss lets every caller load. Ringhold's calls do more in both cases. */
 async function redisCalls(
-  { get, write }: RedisClient,
+  { get, write }: Pick<Target, "get"> & { readonly write: Send },
   value: () => unknown,
   { textBytes }: Workload,
 ): Promise<Calls> {
@@ -120,7 +90,7 @@ async function redisCalls(
   const limit = String(await write(["script", "load", LIMIT_SCRIPT]));
   const release = String(await write(["script", "load", RELEASE_SCRIPT]));
   return {
-    get: isJson ? async (key) => JSON.parse((await get(key)) ?? "null") : get,
+    get: isJson ? async (key) => JSON.parse(String(await get(key))) : get,
     set: (key) => write(["set", key, text(), "EX", TTL_SECONDS]),
     increment: (key) => write(["incr", key]),
     rateLimit: (key) => write(["evalsha", limit, 1, key, LIMIT.limit, LIMIT.per]),

@@ -1,4 +1,4 @@
-// Progress lines for the stages of a benchmark, which can take minutes on a busy machine.
+// Progress lines and notes of a benchmark, whose stages can take minutes on a busy machine.
 
 const PROGRESS_INTERVAL_MS = 5_000;
 
@@ -6,6 +6,11 @@ interface ProgressOptions {
   /** Must not reject. */
   readonly describe: (elapsedMs: number) => string | Promise<string>;
   readonly print: (line: string) => void;
+}
+
+/** Prints a line on stderr, which keeps stdout for the results. */
+export function tell(line: string): void {
+  process.stderr.write(`${line}\n`);
 }
 
 /** Resolves as `work` does. Until then, prints its description and the elapsed time every few seconds. */
