@@ -64,12 +64,11 @@ export class PullQueue {
   /** When the source will count as silent. */
   get silentMs(): number {
     const sinceMs = Math.min(this.check.sinceMs, this.inFlight[0]?.sentMs ?? Number.POSITIVE_INFINITY);
-    return sinceMs + this.timeFor(this.patienceMs);
+    return sinceMs + this.patienceMs * (this.awaitsLarge ? LARGE_PATIENCE : 1);
   }
 
-  /** How long a reply may take that otherwise has `ms`. */
-  timeFor(ms: number): number {
-    return this.inFlight.some(({ isLarge }) => isLarge) ? ms * LARGE_PATIENCE : ms;
+  get awaitsLarge(): boolean {
+    return this.inFlight.some(({ isLarge }) => isLarge);
   }
 
   /** The first of the slots that were queued ahead of the others. */

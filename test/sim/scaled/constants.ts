@@ -13,7 +13,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/options.ts": { OPERATIONS_MAX: 16_384 },
   // Small batches: copying and dropping slots take many rounds, and replies end in the middle of a slot.
   "src/core/repair/copy-pacer.ts": { PULL_SLOTS_MAX: 24 },
-  "src/core/repair/slot-copy-job.ts": { ASSIGNED_SLOTS_MAX: 48 },
+  "src/core/repair/slot-copy-job.ts": { ASSIGNED_SLOTS_MAX: 48, LARGE_PULL_TIMEOUT_MS: 2_000 },
   "src/core/repair/pull-handler.ts": { ANSWER_ENTRIES_MAX: 5 },
   "src/core/repair/slot-comparison.ts": { USUAL_LISTED_MAX: 12 },
   "src/core/store/patch-history.ts": { LARGE_COPY_BYTES: 200 },
