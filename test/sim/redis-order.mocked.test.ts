@@ -242,14 +242,8 @@ describe.each([
         if (chance.chance(0.05)) return ["set", key, "5"];
         return ["eval", chance.pick(steps)!, "1", key, String(chance.below(4))];
       });
-      const [pipelined, single] = [1, 2].map(
-        () => new SimulatedConnections(chance, { isUnordered, delay: () => chance.float() }),
-      );
-      const redis = single!.connect();
-      let expected = "";
-      for (const command of commands) expected += await single!.finish(send(redis, command));
 
-      expect(await pipelined!.finish(send(pipelined!.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
+      await expectRepliesOfSingleCommands(commands, seed, () => portWithDelays(chance, isUnordered));
     }
   });
 });
@@ -448,12 +442,8 @@ test.each([
         return chance.pick([set, [...set, "ex", "9"], [...set, "pxat", "1"], ["del", key]])!;
       });
       const commands = [["select", String(seed % 2)], ...writes, ["mget", ...names]];
-      const [pipelined, single] = [portWithLimits(isUnordered), portWithLimits(isUnordered)];
-      const redis = single.connect();
-      let expected = "";
-      for (const command of commands) expected += await single.finish(send(redis, command));
 
-      expect(await pipelined.finish(send(pipelined.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
+      await expectRepliesOfSingleCommands(commands, seed, () => portWithLimits(isUnordered));
     }
   },
 );
@@ -504,14 +494,8 @@ test.each([
       const chance = new Prng(seed);
       const kinds = MIXED.filter(() => chance.chance(0.7));
       const commands = Array.from({ length: 60 }, () => chance.pick(kinds)!).flat();
-      const [pipelined, single] = [1, 2].map(
-        () => new SimulatedConnections(chance, { isUnordered, delay: () => chance.float() }),
-      );
-      const redis = single!.connect();
-      let expected = "";
-      for (const command of commands) expected += await single!.finish(send(redis, command));
 
-      expect(await pipelined!.finish(send(pipelined!.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
+      await expectRepliesOfSingleCommands(commands, seed, () => portWithDelays(chance, isUnordered));
     }
   },
 );
@@ -571,8 +555,7 @@ test("SETs of 40 kB under one hash tag are stored singly in the unordered mode",
 });
 
 test("A thousand SETs under one hash tag take under twenty rounds in the unordered mode, in the order sent", async () => {
-  const chance = new Prng(1);
-  const port = new SimulatedConnections(chance, { isUnordered: true, delay: () => chance.float() });
+  const port = portWithDelays(new Prng(1), true);
   const keys = Array.from({ length: 1_000 }, (_, index) => `{app}:${index}`);
   const write = port.keyspace.write.bind(port.keyspace);
   const stored: string[] = [];
@@ -590,6 +573,40 @@ test("A thousand SETs under one hash tag take under twenty rounds in the unorder
   expect(stored).toEqual(keys);
   expect(port.keyspace.rounds.writes).toBeLessThan(20);
 });
+
+test.each([
+  ["TYPE", [], ["type", "value"], "string"],
+  ["OBJECT", [], ["object", "encoding", "value"], "embstr"],
+  ["a long MGET", [], ["mget", ...Array<string>(40).fill("value")], "ready"],
+  ["a tracked GET", [["client", "tracking", "on"]], ["get", "value"], "ready"],
+])("%s does not pass the read of a flag that was sent before it", async (_, setup, read, expected) => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const get = port.keyspace.get.bind(port.keyspace);
+  port.keyspace.get = (key, ...rest) => port.queue.after(key === "flag" ? 20 : 0, () => get(key, ...rest));
+  const [reader, writer] = [port.connect(), port.connect()];
+  for (const command of setup) await port.finish(send(reader, command));
+  port.queue.after(5, () => void send(writer, ["set", "value", "ready"], ["set", "flag", "up"]));
+
+  expect(await port.finish(send(reader, ["get", "flag"], read))).toMatch(new RegExp(`up.*${expected}`, "s"));
+});
+
+function portWithDelays(chance: Prng, isUnordered: boolean): SimulatedConnections {
+  return new SimulatedConnections(chance, { isUnordered, delay: () => chance.float() });
+}
+
+/** Compares a pipeline's replies with those that its commands get one at a time on another port. */
+async function expectRepliesOfSingleCommands(
+  commands: readonly (readonly string[])[],
+  seed: number,
+  newPort: () => SimulatedConnections,
+): Promise<void> {
+  const [pipelined, single] = [newPort(), newPort()];
+  const redis = single.connect();
+  let expected = "";
+  for (const command of commands) expected += await single.finish(send(redis, command));
+
+  expect(await pipelined.finish(send(pipelined.connect(), ...commands)), `SEED=${seed}`).toBe(expected);
+}
 
 /** Sends the commands in one write. Every hop takes a millisecond, so a round takes two. */
 async function timePipeline(isUnordered: boolean, commandsOf: (index: number) => string[][], count = 20) {

@@ -3,6 +3,7 @@
 // has the table of write paths), `read/reads.ts`, `invalidation/bulk-removals.ts` and
 // `write/fast-path-handler.ts`.
 
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { BulkRemovals } from "../invalidation/bulk-removals.ts";
 import type { PlaceholderResult } from "../loading/load-leases.ts";
@@ -23,10 +24,11 @@ import { InFlightTasks, type Task, type TaskContext } from "../quorum/in-flight-
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
 import { type Permissions, RequestContext } from "../quorum/request-context.ts";
 import { RequestForwarding } from "../quorum/request-forwarding.ts";
-import { Reads } from "../read/reads.ts";
+import { getReplyOf, Reads } from "../read/reads.ts";
 import type { Now } from "../state-machine.ts";
-import { BATCH_SEQ_MIN } from "../store/entry.ts";
+import { BATCH_SEQ_MIN, isRecordKey } from "../store/entry.ts";
 import type { CommitParticipant, OwnReply, OwnRequest } from "../transactions/commit-participant.ts";
+import { isFenced, PROGRESS } from "../transactions/read-fences.ts";
 import { FastPathHandler } from "../write/fast-path-handler.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
 import { OwnerHandover } from "./owner-handover.ts";
@@ -48,6 +50,7 @@ export class Coordinator {
   readonly #validator: WriteValidator;
   readonly #responder: WriteResponder;
   readonly #runner: WriteRunner;
+  readonly #transactions: CommitParticipant;
 
   constructor(
     parts: Omit<TaskContext, "register" | "wake" | "forget" | "repair" | "isBehind"> & {
@@ -56,6 +59,7 @@ export class Coordinator {
     state: Permissions,
     nextId: () => number,
   ) {
+    this.#transactions = parts.transactions;
     this.#tasks = new InFlightTasks(nextId);
     this.#context = {
       ...parts,
@@ -114,8 +118,12 @@ export class Coordinator {
   call(own: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void {
     // The cast is safe: `OwnReply` covers every reply that a get or a write can receive.
     const replyTo: ReplyTo = { type: "own", id: 0, tell: (reply, at) => then(reply as OwnReply, at) };
-    if (own.kind === "get") {
-      this.reads.get({ ...own, id: 0, read: "quorum", want: "value", notAfter: NO_DEADLINE }, replyTo, now);
+    if (own.kind !== "write") {
+      const { key } = own;
+      const get = { kind: "get", id: 0, key, read: "quorum", want: "value", notAfter: NO_DEADLINE } as const;
+      if (own.kind === "progress") this.#askProgress(get, replyTo, now);
+      else if (own.kind === "get") this.reads.get(get, replyTo, now);
+      else this.reads.get({ ...get, want: "exists", wantsStamp: "stored" }, replyTo, now);
       return;
     }
     const { opClient, opSeq } = own.operation ?? this.#context.nextOperation();
@@ -133,6 +141,21 @@ export class Coordinator {
       begunAt: own.operation?.begunAt ?? now.monoMs,
     };
     this.write(request, replyTo, false, now);
+  }
+
+  /** The owner of a transaction's record is its coordinator, unless the ring has changed. */
+  #askProgress(request: GetRequest, replyTo: ReplyTo, now: Now): void {
+    const { view } = this.#context;
+    const owner = view.ring?.ownerOf(slotOfKey(request.key)) ?? view.self;
+    if (owner === view.self || !view.isUsable(owner)) this.#tellProgress(request.key, replyTo);
+    else this.#forwards.send(request, replyTo, owner, now);
+  }
+
+  #tellProgress(record: string, replyTo: ReplyTo): void {
+    this.#transactions.fences.ask(record, this.#transactions.outcomeOf(record), (progress) => {
+      const value = Uint8Array.of(PROGRESS.indexOf(progress));
+      this.#requestContext.replies.send(replyTo, { ...getReplyOf(replyTo.id, "value", undefined), value });
+    });
   }
 
   writePlaceholder(key: string, now: Now, then: (result: PlaceholderResult, now: Now) => void): void {
@@ -174,7 +197,9 @@ export class Coordinator {
   forwarded(from: MemberId, message: Forward, now: Now): void {
     const replyTo = { type: "peer", member: from, forwardId: message.id, id: message.request.id } as const;
     const { request } = message;
-    if (request.kind === "get") this.get(request, replyTo, now);
+    if (request.kind === "get" && isRecordKey(request.key) && isFenced(request.key))
+      this.#tellProgress(request.key, replyTo);
+    else if (request.kind === "get") this.get(request, replyTo, now);
     else if (request.kind === "write") this.write(request, replyTo, true, now);
     else this.#answerSlotQuery(request, replyTo, now);
   }

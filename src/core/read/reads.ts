@@ -94,7 +94,7 @@ export class Reads {
     this.#readWithOthers({ key: request.key, slot, mode, deadlineMs, select }, now, (result, at) => {
       if (result.status !== "ok") {
         this.#failRead(replyTo);
-      } else if (replyTo.type === "own" && result.entry?.value === undefined) {
+      } else if (replyTo.type === "own" && !request.wantsStamp && result.entry?.value === undefined) {
         const version = result.entry?.version ?? result.clearedVersion ?? 0;
         this.#requestContext.replies.send(replyTo, {
           ...getReplyOf(replyTo.id, "value", undefined),
@@ -144,7 +144,7 @@ export class Reads {
 
   /** Replies with the entry, if it is live. A write intent is first resolved to its old or new value. */
   #found(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined, now: Now): void {
-    if (entry === undefined || !isPrepared(entry)) {
+    if (entry === undefined || !isPrepared(entry) || request.wantsStamp === "stored") {
       this.#replyWith(replyTo, request, { entry }, now);
       return;
     }

@@ -18,6 +18,7 @@
 // this node fails, another replica of the record accepts the abort as usual.
 
 import { invariant } from "../../base/invariants.ts";
+import type { Failure } from "../messages/replies.ts";
 import { BEGUN_BEFORE_START } from "../messages/special-values.ts";
 import type { TransactionItem } from "../messages/values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
@@ -32,6 +33,7 @@ import {
   type OwnReply,
   type OwnRequest,
 } from "./commit-participant.ts";
+import { isFenced } from "./read-fences.ts";
 
 /** A commit that is not prepared by then is aborted, well before replicas give its first keys up as lost. */
 export const PREPARE_MS_MAX = 60_000;
@@ -79,6 +81,8 @@ export class CommitCoordinator implements Task {
   readonly #transactions: CommitParticipant;
   readonly #plan: TransactionPlan;
   readonly #answer: (result: WriteResult, now: Now) => void;
+  /** The read keys that have yet to be checked behind a fence (`read-fences.ts`), in batches. */
+  readonly #checks: (readonly TransactionItem[])[];
   /** The number of batches whose prepare requests were sent. */
   #sent = 0;
   /** The number of prepare requests that have not been answered yet. */
@@ -100,7 +104,9 @@ export class CommitCoordinator implements Task {
   ) {
     this.#parts = parts;
     this.#transactions = parts.transactions;
-    this.#plan = plan;
+    const [writes, reads] = [batchesOf(plan, false), batchesOf(plan, true)];
+    this.#checks = writes.length > 0 && isFenced(plan.record) ? reads : [];
+    this.#plan = this.#checks.length > 0 ? { ...plan, batches: writes } : plan;
     this.#answer = answer;
     this.#clearedVersion = parts.transactions.clearedVersionOf(plan.record);
   }
@@ -119,6 +125,7 @@ export class CommitCoordinator implements Task {
       return;
     }
     if (batches.length > 1) this.#parts.preparing.add(record);
+    if (isFenced(record)) this.#transactions.fences.begin(record);
     this.#startedMs = now.wallMs;
     this.#prepareBatch(now);
   }
@@ -201,20 +208,38 @@ export class CommitCoordinator implements Task {
     if (reply.kind === "failed" && reply.elsewhere && mayRetry) {
       this.#retries.push({ ...prepare, operation: { ...operation, attempt: operation.attempt + 1 } });
     } else if (reply.kind === "failed") {
-      // A key could not be prepared. Only this node may commit, so the transaction is certainly not applied.
-      const { code, message, elsewhere } = reply;
-      this.#decide(false, { status: "failed", code, message, applied: "no", elsewhere }, now);
+      this.#decide(false, notApplied(reply), now);
     } else if (reply.kind === "got" || reply.outcome !== true) {
       this.#decide(false, CONFLICT, now);
     }
     if (this.#isDeciding || this.#left > 0) return;
     const isRetrying = this.#retries.length > 0;
-    const commit = (at: Now): void => this.#decide(!this.#mayBeAborted(), CONFLICT, at);
     if (isRetrying || this.#sent < this.#plan.batches.length)
       this.#schedule((at) => this.#prepareBatch(at), now.monoMs + (isRetrying ? RETRY_PAUSE_MS : 1));
-    else if (now.wallMs - this.#startedMs > QUICK_PREPARE_MS)
+    else {
+      if (isFenced(this.#plan.record)) this.#transactions.fences.raise(this.#plan.record);
+      this.#checkBatch(now);
+    }
+  }
+
+  /** Checks the next batch of read keys, and commits after the last. */
+  #checkBatch(now: Now): void {
+    const batch = this.#checks.pop();
+    const commit = (at: Now): void => this.#decide(!this.#mayBeAborted(), CONFLICT, at);
+    if (batch !== undefined) {
+      this.#left = batch.length;
+      for (const item of batch)
+        this.#parts.call({ kind: "head", key: item.key }, (reply, at) => this.#checked(item, reply, at), now);
+    } else if (now.wallMs - this.#startedMs > QUICK_PREPARE_MS)
       this.#schedule(commit, now.monoMs + COMMIT_WAIT_MS);
     else commit(now);
+  }
+
+  #checked(item: TransactionItem, reply: OwnReply, now: Now): void {
+    if (this.#isDeciding) return;
+    if (reply.kind === "failed") this.#decide(false, notApplied(reply), now);
+    else if (reply.kind !== "got" || !isUnchanged(item, reply)) this.#decide(false, CONFLICT, now);
+    else if (--this.#left === 0) this.#checkBatch(now);
   }
 
   /** Writes the commit or abort decision. `otherwise` is the result to report if the transaction aborts. */
@@ -246,11 +271,32 @@ export class CommitCoordinator implements Task {
       { isCommitted, untilMs, isDecidedHere: isRepeat },
       now,
       (outcome, at) => {
+        // A retry may reach the node on which the first attempt still runs.
+        if (!isRepeat && isFenced(record)) this.#transactions.fences.end(record, outcome);
         if (outcome !== undefined) settle(outcome, resultOf(outcome, at), at);
         else this.#answer(isCommitted || isRepeat ? UNKNOWN : otherwise, at);
       },
     );
   }
+}
+
+function batchesOf({ batches }: TransactionPlan, isRead: boolean): (readonly TransactionItem[])[] {
+  return batches
+    .map((batch) => batch.filter((item) => item.isRead === isRead))
+    .filter(({ length }) => length > 0);
+}
+
+/** For an absent key, `ifVersion` bounds its tombstone: with a newer one, it may have existed in between. */
+function isUnchanged(
+  { condition, ifVersion }: TransactionItem,
+  { found, heldVersion = 0 }: Extract<OwnReply, { kind: "got" }>,
+): boolean {
+  return condition === "absent" ? !found && heldVersion <= ifVersion : found && heldVersion === ifVersion;
+}
+
+/** Only this node may commit, so the transaction is certainly not applied if one of its keys fails. */
+function notApplied({ code, message, elsewhere }: Failure): WriteResult {
+  return { status: "failed", code, message, applied: "no", elsewhere };
 }
 
 const DONE: WriteResult = Object.freeze({ status: "ok", outcome: true });

@@ -10,7 +10,8 @@
 // 1. A read looks up the record. Without one the transaction is undecided, and the read returns the old
 //    value. If either value was invalidated, the read aborts the transaction, which could only have committed
 //    before that. If a `clear` may have removed the record, the read fails, and is retried. A key that the
-//    transaction only reads has the same value either way, and needs no lookup.
+//    transaction only reads has the same value either way, and needs no lookup. For a transaction with a read
+//    fence, the read asks the coordinator instead (`read-fences.ts`).
 // 2. A conditional write waits for the decision. After `ABORT_AFTER_MS` a replica of the key forces it: it
 //    writes "aborted" to the record, or learns the existing outcome.
 // 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
@@ -35,6 +36,7 @@ import { FOLLOWED_MAX, SETTLED_KEYS_MAX } from "../messages/limits.ts";
 import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
 import { type Change, type Entry, VALUE_FORMAT, type WriteMode } from "../messages/values.ts";
+import type { ReadStamp } from "../read/read-stamp.ts";
 import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { IntentRead, PreparedValues } from "../replica/write-intent-resolver.ts";
 import type { Now } from "../state-machine.ts";
@@ -51,6 +53,7 @@ import {
   type TransactionOutcome,
 } from "../store/write-intents.ts";
 import { judgeIntent } from "./judge-intent.ts";
+import { isFenced, PROGRESS, ReadFences } from "./read-fences.ts";
 import { lifetimeOf } from "./record-lifetime.ts";
 
 /**
@@ -77,7 +80,8 @@ export type OwnOperation = Readonly<Record<"opClient" | "opSeq" | "attempt" | "b
 
 /** A request that this node makes on its own behalf. */
 export type OwnRequest =
-  | { readonly kind: "get"; readonly key: string }
+  /** A `head` is the stored entry's stamp, even of a write intent. `progress` asks a record's coordinator. */
+  | { readonly kind: "get" | "head" | "progress"; readonly key: string }
   | {
       readonly kind: "write";
       readonly key: string;
@@ -91,7 +95,7 @@ export type OwnRequest =
       readonly operation?: OwnOperation;
     };
 /** For a miss that other replicas reported, `version` is that of the removal, if they know of one. */
-export type OwnReply = GetReply | WriteReply | Failure;
+export type OwnReply = (GetReply & Partial<ReadStamp>) | WriteReply | Failure;
 
 /**
  * Receives a transaction's outcome, or "unknown" if the read fails. If there is no record, it receives
@@ -128,6 +132,7 @@ interface Open {
 
 /** Tracks this node's write intents and the outcomes of transactions, and aborts stalled transactions. */
 export class CommitParticipant implements PreparedValues {
+  readonly fences = new ReadFences();
   readonly #parts: CommitParticipantParts;
   /** Decided (`#outcomes`) and undecided (`#open`) transactions by record key, each oldest first. */
   readonly #outcomes = new Map<string, TransactionOutcome>();
@@ -235,7 +240,7 @@ export class CommitParticipant implements PreparedValues {
       then({ entry: before, isUndecided: true }, now);
       return;
     }
-    this.readRecord(prepared.record, now, (record, at, cleared = 0) => {
+    const judge: OnRecord = (record, at, cleared = 0) => {
       const verdict = judgeIntent({
         record,
         mayBeExpired: this.#isLost(prepared.record, prepared.preparedMs, at),
@@ -249,7 +254,30 @@ export class CommitParticipant implements PreparedValues {
       else if (verdict === "mustAbort")
         this.decide(prepared.record, { isCommitted: false, untilMs }, at, decided);
       else decided(verdict === "unknown" ? undefined : verdict, at);
-    });
+    };
+    if (isFenced(prepared.record) && !this.#outcomes.has(prepared.record))
+      this.#askCoordinator(prepared, now, judge);
+    else this.readRecord(prepared.record, now, judge);
+  }
+
+  /** Like {@link readRecord}, but finds no outcome only while the transaction's fence is not raised. */
+  #askCoordinator(prepared: Prepared, now: Now, judge: OnRecord): void {
+    const { record } = prepared;
+    const open = this.#openFor(prepared, now);
+    const then = (at: Now): void => judge(this.#outcomes.get(record) ?? "unknown", at);
+    const waiter = { untilMs: now.monoMs + this.#parts.requestMsMax, then };
+    open.waiting.push(waiter);
+    const answered = (reply: OwnReply, at: Now): void => {
+      const index = open.waiting.indexOf(waiter);
+      const progress = (reply.kind === "got" && PROGRESS[reply.value[0]!]) || "unknown";
+      if (index === -1) return;
+      if (progress === "preparing") {
+        open.waiting.splice(index, 1);
+        judge(undefined, at);
+      } else if (progress !== "unknown") this.#ended(record, progress, [], at);
+      else if (!open.isAsked) this.#forceDecision(record, open, at);
+    };
+    this.#parts.call({ kind: "progress", key: record }, answered, now);
   }
 
   whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void {

@@ -30,9 +30,12 @@ export function newRecordKey(ports: RecordPorts, items: readonly TransactionItem
 }
 
 /** The record's owner coordinates, so this saves a hop. Participants abort early if it is unreachable. */
-export function ownRecordKey({ ring, self }: ClusterView, keyOf = recordKeyOf): string {
+export function ownRecordKey(
+  { ring, self }: ClusterView,
+  keyOf: (id: string, count: number) => string = recordKeyOf,
+): string {
   for (let count = 1; ; count++) {
-    const key = keyOf(randomUUID());
+    const key = keyOf(randomUUID(), count);
     if (ring?.ownerOf(slotOfKey(key)) === self || count === RECORD_NAMES_MAX) return key;
   }
 }

@@ -25,7 +25,7 @@ import type { Answer, Keyspace, Waiter } from "../keyspace/keyspace.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 
 /** The age from which a version is old (rule 2). The rest is a margin for the differences between clocks. */
-const RECENT_MS = QUICK_PREPARE_MS + 750;
+export const RECENT_MS = QUICK_PREPARE_MS + 750;
 /** A version of this age is old for any pass: its transaction has ended. */
 const COMMIT_MS_MAX = 2 * PREPARE_MS_MAX;
 /** A read fails once it has made this many passes and has taken this long. */

@@ -29,7 +29,7 @@ export interface Command {
 
 const LOOKUPS: ReadonlySet<string> = new Set([
   ...["get", "mget", "strlen", "getrange", "substr", "getbit", "bitcount", "bitpos"],
-  ...["exists", "touch", "ttl", "pttl", "expiretime", "pexpiretime"],
+  ...["exists", "touch", "type", "ttl", "pttl", "expiretime", "pexpiretime"],
   ...Object.entries(COLLECTION_COMMANDS).flatMap(([name, command]) => ("query" in command ? [name] : [])),
 ]);
 

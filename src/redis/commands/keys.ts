@@ -7,6 +7,7 @@ import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { METADATA_BYTES_MIN } from "../../core/shared/entry-metadata.ts";
+import { HEAD } from "../../core/store/value-head.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
 import { readSnapshot } from "../atomic/snapshot-read.ts";
 import { type Call, callAll } from "../calls/command-call.ts";
@@ -108,12 +109,7 @@ function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
     });
 }
 
-const type: KeyHandler = (call) => {
-  readType(call.keyspace, call.key(1), (name) =>
-    call.done(typeof name === "string" ? new Simple(name) : errorOf(name, false)),
-  );
-  return undefined;
-};
+const type: KeyHandler = (call) => call.get(call.key(1), HEAD, (reply) => new Simple(typeName(reply)));
 
 /**
  * Finds a key's Redis type from its storage format. Several types share the msgpack format, so in that case

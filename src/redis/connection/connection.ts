@@ -158,7 +158,9 @@ export class Connection implements SessionOutput, CallListener, Checked {
       isAbandoned: () => this.#presence.isAbandoned,
     });
     this.#budget = this.#newBudget();
-    this.#lookups = new SharedLookups(ports.services.keyspace, this.#budget, ports);
+    const { keyspace, tracker } = ports.services;
+    const source = () => (this.session.tracking ? tracker.keyspaceOf(this.session, true) : keyspace);
+    this.#lookups = new SharedLookups(source, this.#budget, ports);
     const parts = { keyspace: this.#keyspace, lookups: this.#lookups, listener: this };
     this.#intake = new RequestIntake(this.session, parts, ports);
     this.#holdUps = new HoldUpMeter(ports.nowMs, (ms) => ports.onHeldUp(this, ms));

@@ -75,6 +75,7 @@ export class RequestIntake {
   take(request: Request): Step {
     const command = this.#ports.commandOf(request);
     const spec = command?.spec ?? NO_SPEC;
+    const isExcepted = this.#session.tracking?.isExcepted === true;
     const tracked = this.#trackedKeyspace(spec);
     this.#session.lastCommand = spec.name;
     const problem = this.#validate(command, request);
@@ -85,9 +86,10 @@ export class RequestIntake {
     if (this.#session.queue !== undefined && !OUTSIDE_QUEUE.has(spec.name))
       return this.#answered(this.#enqueue(spec, request));
     const transaction = spec.name === "exec" ? takeTransaction(this.#session) : undefined;
+    // The shared lookups track reads as the connection does, without the exception of CLIENT CACHING.
     const isShared = command.isLookup && (spec.hasOneKey || request.length - 1 <= STARTED_AT_ONCE);
     const keyspace =
-      isShared && tracked === undefined
+      isShared && !isExcepted
         ? this.#parts.lookups
         : this.#parts.keyspace.forCommand(new ReadAllowance(this.#ports, transaction?.queue), tracked);
     const call = new Call(spec, request, keyspace, this.#parts.listener);

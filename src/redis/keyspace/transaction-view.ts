@@ -104,6 +104,11 @@ export class KeyView implements Keyspace {
     return this.#read.get(key);
   }
 
+  /** Whether a loaded key has a value after the writes so far. The answer does not count as observed. */
+  exists(key: string): boolean {
+    return (this.#written.get(key) ?? this.#read.get(key))?.found === true;
+  }
+
   get readCount(): number {
     return this.#read.size;
   }

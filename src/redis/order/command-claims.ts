@@ -2,8 +2,7 @@
 //
 //   command                                  default mode               unordered mode
 //   lookup, such as GET                      shares its keys' lanes     shares its hash tags' lanes
-//   other read of keys                       holds its keys' lanes      holds its hash tags' lanes
-//   write of keys                            exclusive                  holds its hash tags' lanes
+//   other read or write of keys              exclusive                  holds its hash tags' lanes
 //   script that names all its keys           exclusive                  holds its hash tags' lanes
 //   other script                             exclusive                  exclusive
 //   EXEC that names all its keys             exclusive                  holds its hash tags' lanes
@@ -43,9 +42,7 @@ export function commandClaim(command: Queued, isLookup: boolean, rules: ClaimRul
   if (!rules.isUnordered && spec.hasOneKey && !spec.isReadOnly) return EXCLUSIVE;
   const keys = keysOf(command, rules);
   if (keys.length === 0) return spec.name.startsWith("eval") ? ANY_KEYS : ALONE;
-  return rules.isUnordered || (spec.isReadOnly && !isScript(spec))
-    ? claimOfKeys(keys, isLookup, rules)
-    : EXCLUSIVE;
+  return rules.isUnordered || (isLookup && spec.isReadOnly) ? claimOfKeys(keys, isLookup, rules) : EXCLUSIVE;
 }
 
 export function transactionClaim(

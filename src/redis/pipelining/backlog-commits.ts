@@ -11,6 +11,7 @@
 
 import { WHOLE_IF_SMALL } from "../../core/collections/selection.ts";
 import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
+import { storedKeyOf } from "../../io/long-redis-keys.ts";
 import { monotonicMs } from "../../io/time/clock.ts";
 import { BATCH_BYTES_MAX, BATCH_KEYS_MAX } from "../atomic/commit-writes.ts";
 import { attempt, type Outcome } from "../atomic/optimistic-commit.ts";
@@ -18,14 +19,13 @@ import { prefetch } from "../atomic/prefetch.ts";
 import type { Context, Services } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
 import { prefetchMembers } from "../collections/prefetch-members.ts";
-import { GuardedKeyspace } from "../failover/guarded-keyspace.ts";
 import { asMaybeApplied } from "../keyspace/fan-out.ts";
 import { release, reserve } from "../keyspace/key-reservations.ts";
-import { type Keyspace, selectionIn } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
 import { errorOf, localFailure } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { type Batch, bytesOf, COMMAND_BYTES_MAX, commandsOf, findBatch, type Step } from "./backlog.ts";
+import { BatchKeyspace } from "./batch-keyspace.ts";
 import { runOnView } from "./batch-runner.ts";
 
 const ATTEMPTS_MAX = 5;
@@ -72,10 +72,12 @@ export class BacklogCommits {
    * @param followers The commands that wait behind `first`, in order.
    */
   maybeBatch(first: Step, followers: Iterable<Step>, context: Context): Batch | undefined {
+    const { keyspace, pubSub } = this.#services;
     const batch = findBatch(first, followers, {
       database: context.session.database,
       sizeOf: (key) => this.#sizeOf(key),
-      allowsPlainWrites: this.#allowsPlainWrites(),
+      allowsPlainCommands: this.#allowsPlainWrites() && keyspace.view.allSpeak(PROTOCOL_3),
+      isWatched: pubSub.sdk?.isWatched() ? (key) => pubSub.sdk!.isWatched(storedKeyOf(key)) : undefined,
       demandOn: (keys) =>
         keys.some((key) => this.#groups.has(key)) ? 0 : Math.max(1, this.#groupCount - GROUPS_MAX),
     });
@@ -135,15 +137,13 @@ export class BacklogCommits {
 
   async #commit(jobs: readonly Job[], keys: readonly string[]): Promise<Outcome<Replies>> {
     const { keyspace } = this.#services;
-    let used: ReadonlySet<string> = new Set();
+    const batchKeyspace = new BatchKeyspace(this.#services, jobs);
     const atomic = {
-      ...{ keyspace: this.#keyspaceOf(jobs), context: jobs[0]!.context },
+      ...{ keyspace: batchKeyspace, context: jobs[0]!.context },
       ...{ watched: new Map(), writes: keys, confirmsReads: true },
-      async run(view: KeyView, frozen: Context): Promise<Replies> {
-        const replies = await run(jobs, keys, view, frozen);
-        const { writeSet, observed } = view;
-        used = new Set(writeSet.size === 0 ? [] : [...writeSet.keys(), ...observed.keys()]);
-        return replies;
+      run(view: KeyView, frozen: Context): Promise<Replies> {
+        batchKeyspace.view = view;
+        return run(jobs, keys, view, frozen);
       },
     };
     for (let round = 0; round < ATTEMPTS_MAX; round++) {
@@ -156,35 +156,14 @@ export class BacklogCommits {
         ? (await Promise.all(keys.map((key) => reserve(keyspace, [key])))).flat()
         : [];
       const outcome = await attempt(atomic, reserves ? 1 : 0, () => undefined);
-      // A commit ends the reservations of its keys.
-      release(keyspace, [...reserved.filter((key) => outcome.kind !== "done" || !used.has(key)), ...turn]);
+      // A commit ends the reservations of the keys that it writes.
+      const written = reserves && outcome.kind === "done" ? batchKeyspace.view?.writeSet : undefined;
+      release(keyspace, [...reserved.filter((key) => !written?.has(key)), ...turn]);
       if (outcome.kind !== "conflict") return outcome;
       if (keys.length !== 1) this.#turnsUntilMs = monotonicMs() + PRECAUTION_MS;
       if (takesTurn) this.#reservesUntilMs = this.#turnsUntilMs;
     }
     return { kind: "busy" };
-  }
-
-  /** The commit checks every read, so a default read takes this node's own copy, however old. */
-  #keyspaceOf(jobs: readonly Job[]): Keyspace {
-    const { keyspace } = this.#services;
-    // A write has a guard of its own.
-    const guards = jobs.map(({ steps }) => steps[0]!.call.keyspace as GuardedKeyspace);
-    const guarded = new GuardedKeyspace(keyspace, {
-      ...{ stalls: guards[0]!.stalls, gate: guards[0]!.gate },
-      isAbandoned: () => guards.some((guard) => guard.isAbandoned()),
-    });
-    return {
-      isPrivateView: false,
-      get(key, want, waiter, read) {
-        const guess = read === undefined ? keyspace.guess(key, selectionIn(want)) : undefined;
-        // A large value must wait for room (`read-allowance.ts`).
-        if (guess === undefined || guess.value.length > COMMAND_BYTES_MAX)
-          guarded.get(key, want, waiter, read);
-        else waiter.settle(guess);
-      },
-      write: (key, change, waiter) => guarded.write(key, change, waiter),
-    };
   }
 }
 

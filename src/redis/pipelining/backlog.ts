@@ -2,7 +2,7 @@
 // and the commands that wait behind it: on its connection, or in the unordered mode in its lane.
 //
 // Keys live on different nodes, so single writes keep their order only by taking a round each. A transaction
-// takes three rounds for all of them, but costs more for each key, and locks the keys that it only reads.
+// takes three rounds for all of them, but costs more for each key, and reports only a key's last change.
 // All keys of a batch are prepared in one step. A longer commit would wait out the failure of a node.
 
 import { BATCH_BYTES_MAX, BATCH_KEYS_MAX } from "../atomic/commit-writes.ts";
@@ -17,7 +17,7 @@ import type { Queued } from "../session/session.ts";
 const WRITES_MIN = 8;
 /** A script or a MULTI is a transaction anyway, so it counts as this many writes. */
 const WRITES_PER_TRANSACTION = 4;
-/** Locking more keys costs more than the round that a write saves. */
+/** Checking more keys costs more than the round that a write saves. */
 const KEYS_PER_WRITE_MAX = 8;
 /** A command with more bytes in its request and its old values runs alone: a commit replicates both. */
 export const COMMAND_BYTES_MAX = 32 * 1024;
@@ -50,7 +50,9 @@ export interface BatchRules {
   /** The bytes that a transaction first reads of a key; `undefined` if that is not known. */
   sizeOf(key: string): number | undefined;
   /** Whether commands that are not transactions anyway may be part of one. */
-  readonly allowsPlainWrites: boolean;
+  readonly allowsPlainCommands: boolean;
+  /** Whether a subscriber follows the key's changes; `undefined` if none follows any key. */
+  readonly isWatched: ((key: string) => boolean) | undefined;
   /** Multiplies the writes that a batch needs; 0 if even a single write must take its turn in one. */
   demandOn(keys: readonly string[]): number;
 }
@@ -59,6 +61,7 @@ export interface BatchRules {
 export function findBatch(first: Step, followers: Iterable<Step>, rules: BatchRules): Batch | undefined {
   const steps: Step[] = [];
   const keys = new Set<string>();
+  const writers = new Map<string, Step>();
   let [bytes, writes, writesMin] = [0, 0, WRITES_MIN];
   let hasMessage = false;
   let best = { count: 0, keyCount: 0, bytes };
@@ -76,9 +79,10 @@ export function findBatch(first: Step, followers: Iterable<Step>, rules: BatchRu
     hasMessage ||= step.claim.kind === "message";
     const isTransaction = step.call.transaction !== undefined || step.call.spec.group === "scripting";
     const isWrite = commands.some(mayWrite);
-    if (isWrite && !isTransaction && !rules.allowsPlainWrites) break;
     for (const { request } of commands) request.database = rules.database;
     step.keys ??= keysOf(commands);
+    if (step.keys.length > 0 && !isTransaction && !rules.allowsPlainCommands) break;
+    if (isWrite && rules.isWatched !== undefined && hidesChange(step, writers, rules.isWatched)) break;
     if (step === first) writesMin *= rules.demandOn(step.keys);
     for (const key of step.keys) keys.add(key);
     bytes += bytesOf(step, rules.sizeOf);
@@ -91,6 +95,21 @@ export function findBatch(first: Step, followers: Iterable<Step>, rules: BatchRu
   }
   if (best.count === 0) return undefined;
   return { steps: steps.slice(0, best.count), keys: [...keys].slice(0, best.keyCount), bytes: best.bytes };
+}
+
+/**
+ * Whether the write could replace an earlier one of a watched key, and otherwise adds it to `writers`. Scripts
+ * with the same keys may share an event, because a rate limiter's would otherwise take a round each.
+ */
+function hidesChange(step: Step, writers: Map<string, Step>, isWatched: (key: string) => boolean): boolean {
+  const keys = step.keys!; // `findBatch` has set them
+  for (const key of keys.filter(isWatched)) {
+    const earlier = writers.get(key);
+    const areScripts = [step, earlier].every((each) => each?.call.spec.group === "scripting");
+    if (earlier !== undefined && !(areScripts && earlier.keys!.join() === keys.join())) return true;
+    writers.set(key, step);
+  }
+  return step.claim === ANY_KEYS;
 }
 
 /** What a step adds to its batch; `Infinity` if it is too large for any. */

@@ -5,11 +5,12 @@ import { monotonicMs } from "../../io/time/clock.ts";
 import { Call } from "../calls/command-call.ts";
 import type { Context, Services } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
+import { keysOf } from "../commands/transactions.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
 import { ANY_KEYS } from "../order/command-claims.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { bytesOf, type Reply } from "../protocol/reply.ts";
-import type { Step } from "./backlog.ts";
+import { commandsOf, type Step } from "./backlog.ts";
 import { ScriptSeries } from "./script-series.ts";
 
 /** Scripts that run in turn end their commit after this long, so that their replies do not wait. */
@@ -49,6 +50,7 @@ export async function runOnView(
       },
     });
     call.transaction = step.call.transaction;
+    countReads(step, view, services);
     runHandler(step.handler, call, context);
     return call.isDone ? undefined : new Promise((done) => (resolve = done));
   };
@@ -80,4 +82,13 @@ export async function runOnView(
   }
   await Promise.all(all);
   return replies;
+}
+
+/** Counts the keys of reads and scripts in the hit ratio, as they are now, once the batch has committed. */
+function countReads({ call, keys = [] }: Step, view: KeyView, { keyspace }: Services): void {
+  const reads = commandsOf(call).filter(({ spec }) => spec.isReadOnly || spec.group === "scripting");
+  for (const key of reads[0] === call ? keys : keysOf(reads)) {
+    const isFound = view.exists(key);
+    view.whenDone(() => keyspace.countRead(key, isFound));
+  }
 }

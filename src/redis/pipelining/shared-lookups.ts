@@ -51,7 +51,8 @@ export class SharedLookups implements Keyspace {
   readonly isPrivateView = false;
   /** The call that the next reads belong to. The connection sets it while it starts a call. */
   reader: Call | undefined;
-  readonly #keyspace: Keyspace;
+  /** It changes with CLIENT TRACKING. */
+  readonly #keyspace: () => Keyspace;
   readonly #budget: ReplyBudget;
   readonly #ports: LookupPorts;
   readonly #queues = new Map<string, Queue>();
@@ -59,7 +60,7 @@ export class SharedLookups implements Keyspace {
   #paused: Queue[] = [];
   #arrivals = 0;
 
-  constructor(keyspace: Keyspace, budget: ReplyBudget, ports: LookupPorts) {
+  constructor(keyspace: () => Keyspace, budget: ReplyBudget, ports: LookupPorts) {
     this.#keyspace = keyspace;
     this.#budget = budget;
     this.#ports = ports;
@@ -99,7 +100,7 @@ export class SharedLookups implements Keyspace {
   }
 
   write(key: string, change: Change, waiter: Waiter): void {
-    this.#keyspace.write(key, change, waiter);
+    this.#keyspace().write(key, change, waiter);
   }
 
   /** Fast path: a local copy answers at once, and then the read needs no queue. */
@@ -111,7 +112,7 @@ export class SharedLookups implements Keyspace {
       if (queue === undefined) this.#answer(read, answer);
       else this.#deliver(queue, () => answer, 1);
     };
-    this.#keyspace.get(key, read.want, { settle });
+    this.#keyspace().get(key, read.want, { settle });
     if (!isAnswered) queue = this.#open(key, read);
   }
 
@@ -134,7 +135,7 @@ export class SharedLookups implements Keyspace {
   /** Runs a round for reads that all want the same. */
   #lookUpOnce(queue: Queue): void {
     queue.arrivals = this.#arrivals;
-    this.#keyspace.get(queue.key, queue.reads[0]!.want, {
+    this.#keyspace().get(queue.key, queue.reads[0]!.want, {
       settle: (answer) => this.#deliver(queue, () => answer, 1),
     });
   }
@@ -157,7 +158,7 @@ export class SharedLookups implements Keyspace {
         queue.count = countConsistent(inOrder);
         this.#deliver(queue, (index) => inOrder[index]!, lookups.size);
       };
-      this.#keyspace.get(queue.key, want, { settle });
+      this.#keyspace().get(queue.key, want, { settle });
     }
   }
 

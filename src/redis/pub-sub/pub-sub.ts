@@ -49,7 +49,7 @@ export class PubSub {
   /** The subscribed patterns that ask for keyspace notifications. */
   readonly #notifiedPatterns = new Set<string>();
   readonly #broadcast: (message: Publish | ShardPublish) => void;
-  readonly #sdk: Subscribers | undefined;
+  readonly sdk: Subscribers | undefined;
 
   /**
    * @param broadcast Sends a message to all other nodes and to this node's SDK clients, best effort.
@@ -57,7 +57,7 @@ export class PubSub {
    */
   constructor(broadcast: (message: Publish | ShardPublish) => void, sdk?: Subscribers) {
     this.#broadcast = broadcast;
-    this.#sdk = sdk;
+    this.sdk = sdk;
   }
 
   /** Publishes a message cluster-wide. Returns the number of receivers on this node. */
@@ -176,7 +176,7 @@ export class PubSub {
 
   /** Channels with a subscriber on this node. */
   channels(): readonly string[] {
-    return [...new Set([...this.#channels.keys(), ...(this.#sdk?.channels() ?? []).map(byteText)])];
+    return [...new Set([...this.#channels.keys(), ...(this.sdk?.channels() ?? []).map(byteText)])];
   }
 
   subscribersOf(channel: string): number {
@@ -198,7 +198,7 @@ export class PubSub {
   }
 
   #sdkSubscribersOf(channel: Uint8Array): number {
-    return this.#sdk?.isEmpty === false ? this.#sdk.countOf(Buffer.from(channel).toString()) : 0;
+    return this.sdk?.isEmpty === false ? this.sdk.countOf(Buffer.from(channel).toString()) : 0;
   }
 }
 

@@ -192,7 +192,7 @@ test.each(["crash r1", "join", "leave"] as const)(
   },
 );
 
-test("The races catch the mutant in which a backlog does not lock the keys that it only reads", async () => {
+test("The races catch the mutant in which a backlog does not check the keys that it only reads", async () => {
   const { write } = CoreKeyspace.prototype;
   vi.spyOn(CoreKeyspace.prototype, "write").mockImplementation(function (
     this: CoreKeyspace,

@@ -28,6 +28,7 @@ import { NO_BYTES, NOT_FOUND } from "../../../src/redis/protocol/values.ts";
 import { WorkerJobHandler } from "../../../src/redis/script-worker/worker-job-handler.ts";
 import { ScriptCache } from "../../../src/redis/scripts/script-cache.ts";
 import type { ScriptJob } from "../../../src/redis/scripts/worker-messages.ts";
+import type { Session, Tracking } from "../../../src/redis/session/session.ts";
 import { RawRedis } from "../../support/raw-redis.ts";
 import { EventQueue } from "./event-queue.ts";
 
@@ -63,6 +64,12 @@ export class DelayedKeyspace implements Keyspace {
   guess(key: string): Got {
     return asRead(this.#copies.get(key));
   }
+
+  peek(key: string): Got {
+    return this.guess(key);
+  }
+
+  countRead(): void {}
 
   ownVersion(key: string): number {
     return this.guess(key).version;
@@ -158,6 +165,10 @@ export class SimulatedConnections {
       localSize: () => 0,
       listeners: { receiversElsewhere: async () => 0 },
       pubSub: { forget: nothing, publish: () => 0 },
+      tracker: {
+        turnOn: (session: Session, tracking: Tracking) => Object.assign(session, { tracking }),
+        keyspaceOf: () => this.keyspace,
+      },
       databases: { check: nothing },
     };
     const wake = (connection: Connection) =>

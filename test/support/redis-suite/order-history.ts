@@ -45,7 +45,7 @@ const COMMAND_SETS = [
   undefined,
   ["set", "get"],
   ["set", "get", "ping"],
-  ["set", "get", "mget", "type"],
+  ["set", "get", "mget", "object"],
   ["hset", "hget"],
 ];
 
@@ -126,6 +126,7 @@ function drawAction(chance: Prng, value: string, { own, owners, writeShare, comm
     ...Array<Action>(2).fill({ lines: [["mget", key, other]], reads: [key, other] }),
     ...["f", "g", "f", "g"].map((field) => ({ lines: [["hget", hash, field]], reads: [hash] })),
     ...["exists", "pttl", "type"].map((name) => ({ lines: [[name, key]] })),
+    { lines: [["object", "encoding", key]] },
     { lines: [["eval_ro", READ, "1", key]], reads: [key] },
     { lines: [["multi"], ["get", key], ["exec"]], reads: [key] },
   ];

@@ -17,17 +17,21 @@ afterAll(stopNodes);
 
 const eight = (...words: string[]): string[][] => Array(8).fill(words);
 
-test("A watcher hears of the last change of a key that a pipeline sets eight times and deletes", async () => {
-  await using cache = await connect(node.url, { timeout: 20_000 });
-  await cache.set("{w}key", "old");
-  const changes = cache.watch({ prefix: "{w}" });
-  await changes.ready;
+test.each([{ prefix: "{w}" }, "{w}key"])(
+  "A watcher of %j hears of each change of a key that a pipeline sets eight times and deletes",
+  async (topic) => {
+    await using cache = await connect(node.url, { timeout: 20_000 });
+    const changes = cache.watch(topic);
+    await changes.ready;
 
-  await send(await dial(node), ["get", "{w}other"], ...eight("set", "{w}key", "v"), ["del", "{w}key"]);
+    await send(await dial(node), ["get", "{w}other"], ...eight("set", "{w}key", "v"), ["del", "{w}key"]);
 
-  for await (const { type } of changes) if (type === "delete" || type === "gap") break;
-  expect(await cache.get("{w}key")).toBeUndefined();
-});
+    const types: string[] = [];
+    for await (const { type } of changes) if (types.push(type) > 8 || type !== "set") break;
+    // A busy machine can cause a gap.
+    if (types.at(-1) !== "gap") expect(types).toEqual([...Array(8).fill("set"), "delete"]);
+  },
+);
 
 test("A script that lists keys sees those of the scripts before it in a pipeline", async () => {
   const writes = [1, 2, 3].map((n) => [

@@ -1,0 +1,104 @@
+// A backlog's commit checks the keys that it only reads, and must neither write them nor lose its order.
+
+import { afterEach, expect, test, vi } from "vitest";
+import { isFenced, ReadFences } from "../../../src/core/transactions/read-fences.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";
+import { send } from "../../support/redis-words.ts";
+import { advance, enter } from "../virtual/runtime.ts";
+import { ENTRANCES, type Entrance, RaceCluster } from "./cluster.ts";
+
+const hashes = await loadHashes();
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+async function start() {
+  const cluster = await RaceCluster.start({ write: "quorum", replicas: 3, ahead: "r1", seed: 1 }, { hashes });
+  const prefix = cluster.nextPrefix();
+  const [written, read] = [`${prefix}a`, `${prefix}b`];
+  const backlog = (...reads: string[][]) => [
+    ["set", written, "new"],
+    ...reads,
+    ...[..."12345678"].map((name) => ["set", prefix + name, "v"]),
+  ];
+  return { cluster, written, read, backlog };
+}
+
+test.each(ENTRANCES)(
+  "WATCH and ifVersion succeed after a backlog at %s has only read their keys",
+  async (at) => {
+    const { cluster, read, backlog } = await start();
+    const [piper, rival] = cluster.callers;
+    const [cache, watcher] = [rival.caches.r1, rival.connections.r1];
+    const entry = await cluster.perform(rival, async () => {
+      await send(watcher, ["set", read, "old"]);
+      await send(watcher, ["watch", read, "absent"]);
+      return cache.getEntry(read);
+    });
+    const begin = vi.spyOn(ReadFences.prototype, "begin");
+
+    await cluster.perform(piper, () =>
+      send(piper.connections[at], ...backlog(["get", read], ["get", "absent"], ["setnx", read, "v"])),
+    );
+
+    expect(begin).toHaveBeenCalledOnce();
+    expect(await cluster.perform(rival, () => cache.getEntry(read))).toEqual(entry);
+    expect(await cluster.perform(rival, () => send(watcher, ["multi"], ["set", read, "v"], ["exec"]))).toBe(
+      "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n",
+    );
+  },
+);
+
+test.each(ENTRANCES)("The hit ratio at %s counts a backlog's reads, and none of its writes", async (at) => {
+  const { cluster, written, read, backlog } = await start();
+  const [piper] = cluster.callers;
+  const count = vi.spyOn(RequestMetrics.prototype, "read");
+
+  await cluster.perform(piper, () =>
+    send(piper.connections[at], ...backlog(["get", written], ["get", written], ["get", read])),
+  );
+
+  expect(count.mock.calls.flat()).toEqual([true, true, false]);
+});
+
+/** Returns what a rival reads of the written key, after it has changed the read key behind its check. */
+async function readBehindCheck(at: Entrance, { crashes }: { crashes: boolean }): Promise<string> {
+  const { cluster, written, read, backlog } = await start();
+  const [piper, rival] = cluster.callers;
+  const { world } = cluster;
+  const coordinator = cluster.node("r2").id;
+  let isDeciding = false;
+  world.connections.maybeHold = ({ source, messages, deliver }) => {
+    if (
+      source !== coordinator ||
+      !messages.some((each) => "entry" in each && isFenced(each.entry?.key ?? ""))
+    )
+      return false;
+    isDeciding = true;
+    if (!crashes) world.queue.after(50, deliver);
+    return true;
+  };
+  enter(piper.process, () => void send(piper.connections.replica, ...backlog(["get", read])));
+  await advance(world.queue, 100, () => isDeciding);
+  if (crashes) world.crash(coordinator);
+  return cluster.perform(rival, async () => {
+    await send(rival.connections[at], ["set", read, "changed"]);
+    return send(rival.connections[at], ["get", written]);
+  });
+}
+
+test.each(ENTRANCES)("GET at %s waits for a backlog that has checked its reads", async (at) => {
+  expect(await readBehindCheck(at, { crashes: false })).toBe("$3\r\nnew\r\n");
+});
+
+test("GET misses the backlog's write in the mutant that raises no fence", async () => {
+  vi.spyOn(ReadFences.prototype, "raise").mockImplementation(() => {});
+
+  expect(await readBehindCheck("r1", { crashes: false })).toBe("$-1\r\n");
+});
+
+test("GET aborts a backlog whose node has crashed behind its fence", async () => {
+  expect(await readBehindCheck("r1", { crashes: true })).toBe("$-1\r\n");
+});
