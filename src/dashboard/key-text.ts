@@ -1,5 +1,6 @@
 // Keys as the dashboard prints them, and back: a key that is typed as it was printed finds that key. Pure.
 
+import { namespaceOf, pathOf } from "../base/keys/nested-names.ts";
 import { DATABASE_COUNT, databaseOf, databasePrefix, describeKey } from "../base/keys/redis-key-encoding.ts";
 import { escapeControls } from "../base/text/escape-controls.ts";
 
@@ -35,16 +36,23 @@ function escapedBy(digits: string): string | undefined {
   return "\\(".includes(character) || escapeControls(character) !== character ? character : undefined;
 }
 
-/** Abbreviates long texts to their ends, and the places where each first differs from each other text. */
+/** Prints a stored prefix. A namespace is printed as the names that the application gave. */
+export function textOfPrefix(stored: string): string {
+  const text = textOfKey(stored);
+  return namespaceOf(text) === "" ? text : pathOf(text).join(" › ");
+}
+
+/** Abbreviates long keys to their namespace, their ends, and where each first differs from each other key. */
 export function abbreviated(texts: readonly string[]): readonly string[] {
   const all = texts.map((text) => [...text]);
-  return all.map((own) => {
-    if (own.length <= WHOLE_LENGTH_MAX) return own.join("");
+  return all.map((own, index) => {
+    const start = [...namespaceOf(texts[index]!)].length;
+    if (own.length - start <= WHOLE_LENGTH_MAX) return own.join("");
     const differences = all
       .map((other) => own.findIndex((character, at) => character !== other[at]))
       .filter((at) => at >= END_LENGTH);
     const isKept = (at: number): boolean =>
-      at < END_LENGTH ||
+      at < start + END_LENGTH ||
       at >= own.length - END_LENGTH ||
       differences.some((difference) => Math.abs(difference - at) <= CONTEXT_LENGTH);
     return own.map((character, at) => (isKept(at) ? character : isKept(at - 1) ? "…" : "")).join("");

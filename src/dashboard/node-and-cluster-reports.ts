@@ -38,8 +38,15 @@ export interface JournalEntry {
   readonly degree: "good" | "news" | "bad";
 }
 
-/** Keys and bytes under one prefix, estimated by sampling. */
+/** An event, merged from the journals of one or more nodes. */
+export interface ClusterEvent extends JournalEntry {
+  /** IDs of the nodes that reported the event. */
+  readonly by: readonly string[];
+}
+
+/** Keys and bytes within one prefix or namespace, estimated by sampling. */
 export interface PrefixShare {
+  /** As it is stored; "" for the keys that have neither. */
   readonly prefix: string;
   readonly keys: number;
   readonly bytes: number;
@@ -74,6 +81,8 @@ export interface NodeReport {
   readonly recentReads: number;
   /** The node's most frequently read keys, each with its share of the reads. */
   readonly busiest: readonly (readonly [key: string, share: number])[];
+  /** The estimated reads of each further key that the node tracks. */
+  readonly otherReads: readonly number[];
   readonly prefixes: readonly PrefixShare[];
   /** The largest keys that the node has found in all the slots that it holds. */
   readonly largest: readonly (readonly [key: string, bytes: number])[];
@@ -108,11 +117,17 @@ export interface ClusterReport {
   readonly lacking: Readonly<Record<string, number>>;
   readonly phase: "none" | "rehearsing" | "settling";
   readonly change: ChangeStatus;
+  /** Whether the serving node is starting, so that `copiesMin` and `isReachable` show only its own links. */
+  readonly isConnecting: boolean;
   /** The fewest usable copies that any key has. */
   readonly copiesMin: number;
   readonly moves: readonly Move[];
   /** The reports of the nodes that answered the latest poll. */
   readonly nodes: readonly NodeReport[];
+  /** What the other nodes reported before they fell silent. */
+  readonly silentNodes: readonly Pick<NodeReport, "id" | "samples">[];
+  /** The latest events of all nodes, the newest first. Missing if they have not changed. */
+  readonly events?: readonly ClusterEvent[];
 }
 
 export interface KeyReport {
@@ -124,8 +139,10 @@ export interface KeyReport {
   readonly outcome: "found" | "absent" | "failed" | "forbidden";
   /** The error message, if `outcome` is `failed`. */
   readonly reason?: string;
+  /** The key's state and its reason, as `ringhold explain` prints them. Missing if no replica gave it. */
+  readonly state?: string;
   readonly version?: number;
-  /** Remaining TTL in milliseconds; 0 for no expiry. */
+  /** Remaining TTL in milliseconds; 0 for no expiry. Missing for a stale value. */
   readonly ttlMs?: number;
   readonly tags?: readonly string[];
   readonly format?:
@@ -138,6 +155,7 @@ export interface KeyReport {
     | "sortedSet"
     | "list"
     | undefined;
+  /** The stored size with tags and other metadata, as in `NodeReport.largest`. */
   readonly bytes?: number;
   /** The value in base64; omitted if the value is too large to display. */
   readonly value?: string;
@@ -159,6 +177,8 @@ export const SAMPLE_MS = 3_000;
 export const SAMPLES_MAX = 300;
 /** Events kept per node. Older ones are dropped. */
 export const JOURNAL_MAX = 200;
+/** The most namespaces and prefixes in a node's report. The smallest are left out. */
+export const PREFIXES_MAX = 1_024;
 const LIST_MAX = 64;
 /** Enough for the longest key. */
 const TEXT_MAX = 1_024;
@@ -212,7 +232,8 @@ export function parseReport(text: string): NodeReport | undefined {
     bytesMax: numberOf(raw.bytesMax),
     recentReads: numberOf(raw.recentReads),
     busiest: listOf(raw.busiest, LIST_MAX, pairOf),
-    prefixes: listOf(raw.prefixes, LIST_MAX, prefixOf),
+    otherReads: listOf(raw.otherReads, LIST_MAX, numberOf),
+    prefixes: listOf(raw.prefixes, PREFIXES_MAX, prefixOf),
     largest: listOf(raw.largest, LIST_MAX, pairOf),
   };
 }

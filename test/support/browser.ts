@@ -13,6 +13,7 @@ if (!hasBrowser)
 /** Flags that keep the browser from contacting any host but the node under test. */
 const QUIET = ["--disable-quic", "--no-first-run", "--disable-background-networking"];
 const ALONE = ["--disable-component-update", "--disable-sync"];
+const PHONE = { viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true };
 /** Only a test that fails waits this long. */
 const WAIT_MS_MAX = 120_000;
 
@@ -20,15 +21,20 @@ let browser: Browser | undefined;
 
 interface Opening {
   readonly login?: { readonly username: string; readonly password: string };
+  /** Opens the page on a small touch screen. */
+  readonly isPhone?: boolean;
   /** Modifies the node's cluster report before the page receives it. */
   readonly report?: (report: ClusterReport) => ClusterReport;
 }
 
 /** Opens the dashboard, and collects the page's errors and its requests to other hosts in `problems`. */
-export async function open(address: string, { login, report }: Opening = {}) {
+export async function open(address: string, { login, isPhone, report }: Opening = {}) {
   const problems: string[] = [];
   browser ??= await launch();
-  const context = await browser.newContext({ ...(login && { httpCredentials: login }) });
+  const context = await browser.newContext({
+    ...(login && { httpCredentials: login }),
+    ...(isPhone && PHONE),
+  });
   context.setDefaultTimeout(WAIT_MS_MAX);
   onTestFinished(() => context.close());
   const page = await context.newPage();
@@ -57,6 +63,12 @@ export const degree = (page: Page, wanted: string) =>
 
 export const shows = (page: Page, selector: string, hasText: string | RegExp): Promise<void> =>
   page.locator(selector, { hasText }).first().waitFor();
+
+/** Makes the page take its tab for hidden or visible. A browser without windows hides no tab by itself. */
+export async function setHidden(page: Page, isHidden: boolean): Promise<void> {
+  await page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"))`);
+}
 
 export async function closeBrowser(): Promise<void> {
   await browser?.close();

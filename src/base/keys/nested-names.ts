@@ -17,6 +17,8 @@ export const NAMESPACE_MARK = "%ns/";
  */
 export const DIGEST_PATH = `${NAMESPACE_MARK}%=`;
 
+/** A view's prefix and a namespace's path have at most 100 bytes each. */
+const NAMESPACE = /^.{0,100}?%ns\/[^:]{1,100}:/s;
 const ESCAPED = /%(?:25|2F|3A|7B|7D)/g;
 /** A namespace's prefix without its colon, a view's prefix, and a key of a namespace made from that view. */
 const OUTER_NAME = /^((?:(?!%ns\/).)*%ns\/[^:]*[^%:]):((?:(?!%ns\/).)*)%ns\/([^/:]*[^%/:](?:\/[^:]*)?:.*)$/s;
@@ -47,6 +49,19 @@ export function namesOf(key: string): readonly string[] {
     at = hasView ? key.indexOf("/", next + 1) : next;
   }
   return names;
+}
+
+/** Returns the stored prefix of the key's namespace; "" if it is in none. */
+export function namespaceOf(key: string): string {
+  return NAMESPACE.exec(key)?.[0] ?? "";
+}
+
+/** Returns the names of the views and namespaces that lead to a namespace, given its stored prefix. */
+export function pathOf(namespace: string): readonly string[] {
+  const mark = namespace.indexOf(NAMESPACE_MARK);
+  const path = namespace.slice(mark + NAMESPACE_MARK.length, -1).split("/");
+  const names = path.map((part) => part.replace(/%$/, "").replaceAll(ESCAPED, decodeURIComponent));
+  return mark === 0 ? names : [namespace.slice(0, mark), ...names];
 }
 
 /** The inverse of {@link namesOf}: returns the stored form of a key's name in a namespace. */

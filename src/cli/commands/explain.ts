@@ -3,8 +3,7 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../base/text/escape-controls.ts";
 import { renderTable } from "../../base/text/text-table.ts";
-import { formatSpan } from "../../base/text/units.ts";
-import type { CopyState, KeyState } from "../../core/read/key-state.ts";
+import type { CopyState } from "../../core/read/key-state.ts";
 import { wallMs } from "../../io/time/clock.ts";
 import { type ConnectionOptions, httpOptions, withCache } from "../connection.ts";
 import { describeError } from "../errors.ts";
@@ -14,21 +13,6 @@ import { clientCommand, type NamespaceOptions, withNamespace } from "./client-co
 type Answered = { readonly id: string } & CopyState;
 type Replica = Answered | { readonly id: string; readonly error: string };
 
-/** Each sentence gets the phrases for the state's start and end, which may be empty. */
-const SENTENCES: Readonly<Record<KeyState, (ago: string, left: string) => string>> = {
-  present: (ago, left) => `the value was written${ago}, and ${left ? `is fresh${left}` : "has no TTL"}`,
-  stale: (ago, left) => `its TTL ended${ago}. Only getOrSet still returns the value,${left}`,
-  empty: (ago, left) => `a loader found nothing${ago}, and getOrSet remembers that${left}`,
-  expired: (ago) => `its time ran out${ago}`,
-  deleted: (ago) => `a client deleted it${ago}`,
-  invalidated: () => "one of its tags was invalidated, or its prefix was cleared",
-  loading: (ago) => `a client began to load it${ago}`,
-  "not-loaded": (ago) =>
-    `a load began${ago}, but failed, found nothing or returned a value that was not stored`,
-  "in-transaction": () => "a transaction is changing it",
-  unknown: () => "it was never written, was evicted or cleared, or the replicas have forgotten its removal",
-};
-
 export function explainCommand(): Command {
   const description = "say why a key misses, and print each replica's version";
   return withNamespace(clientCommand("explain <key>", description)).action(explain);
@@ -36,7 +20,7 @@ export function explainCommand(): Command {
 
 function explain(given: string, options: NamespaceOptions): Promise<void> {
   return withCache(options, async (cache) => {
-    const { decisiveCopyOf } = await import("../../core/read/key-state.ts");
+    const { decisiveCopyOf, reasonOf } = await import("../../core/read/key-state.ts");
     const { namespacePrefix } = await import("../../client/calls/namespaces.ts");
     const { namespace } = options;
     const key =
@@ -84,11 +68,6 @@ async function ask(
   } catch (error) {
     return { id, error: describeError(error).message };
   }
-}
-
-function reasonOf({ state, since, until }: CopyState, nowMs: number): string {
-  const ago = since === undefined ? "" : ` ${formatSpan(nowMs - since)} ago`;
-  return SENTENCES[state](ago, until === undefined ? "" : ` for another ${formatSpan(until - nowMs)}`);
 }
 
 function rowOf(replica: Replica): readonly string[] {

@@ -10,7 +10,6 @@
 // Braces are escaped too, or a name could put all its keys into one slot. Snapshots contain these prefixes,
 // so this encoding must never change.
 
-import { createHash } from "node:crypto";
 import {
   DIGEST_PATH,
   escaped,
@@ -19,13 +18,12 @@ import {
   pathOfView,
 } from "../../base/keys/nested-names.ts";
 import { TAG_BYTES_MAX } from "../../core/shared/entry-metadata.ts";
+import { digestOf, prefixOfPath } from "../../io/namespace-prefix.ts";
 import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
 import type { KeepPlan } from "../driver/client-settings.ts";
 import { isWellFormed } from "../values/validate-value.ts";
 import { invalidArgument, invalidKey } from "./arguments.ts";
 
-/** A longer path is replaced by its digest. */
-const PATH_BYTES_MAX = 100;
 /** The longest view prefix before a namespace. With the longest path, it leaves a tag room for a digest. */
 const VIEW_BYTES_MAX = 100;
 
@@ -49,14 +47,10 @@ export function namespacePrefix(
         `at most ${VIEW_BYTES_MAX} bytes, without "${MARK}", in a view that has namespaces`,
         "prefix",
       );
-    return prefixOf(prefix, escaped(name));
+    return prefixOfPath(escaped(name), prefix);
   }
   const [view, path] = namespace.slice(0, -1).split(MARK) as [string, string];
-  return prefixOf(view, `${path}/${pathOfView(prefix.slice(namespace.length))}${escaped(name)}`);
-}
-
-function prefixOf(view: string, path: string): string {
-  return `${view}${MARK}${hasUtf8LengthWithin(path, PATH_BYTES_MAX) ? path : digestOf(path)}:`;
+  return prefixOfPath(`${path}/${pathOfView(prefix.slice(namespace.length))}${escaped(name)}`, view);
 }
 
 /** Returns the storage defaults of the namespace `prefix`, which is made from a cache with `parent`'s. */
@@ -87,9 +81,4 @@ export function storedTag(tag: string, namespace: string): string {
 /** Returns the namespace's own among an entry's tags. {@link storedTag} turns them back. */
 export function ownTags(stored: readonly string[], namespace: string): readonly string[] {
   return stored.filter((tag) => tag.startsWith(namespace)).map((tag) => tag.slice(namespace.length));
-}
-
-/** No escaped name begins like this. */
-function digestOf(text: string): string {
-  return `%=${createHash("sha256").update(text).digest("base64url")}`;
 }

@@ -1,7 +1,8 @@
-// Says why a key misses, for `ringhold explain`: the state of one replica's copy, and the state that follows
-// from the copies of all replicas.
+// Says why a key misses, for `ringhold explain` and the dashboard: the state of one replica's copy, and the
+// state that follows from the copies of all replicas.
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
+import { formatSpan } from "../../base/text/units.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import { emptyAtOf } from "../collections/collection-format.ts";
 import type { Entry } from "../messages/values.ts";
@@ -25,6 +26,21 @@ const STATES = [
 
 /** `not-loaded`: a load has ended and stored nothing. `empty`: a negative cache entry. */
 export type KeyState = (typeof STATES)[number];
+
+/** Each sentence gets the phrases for the state's start and end, which may be empty. */
+const SENTENCES: Readonly<Record<KeyState, (ago: string, left: string) => string>> = {
+  present: (ago, left) => `the value was written${ago}, and ${left ? `is fresh${left}` : "has no TTL"}`,
+  stale: (ago, left) => `its TTL ended${ago}. Only getOrSet still returns the value,${left}`,
+  empty: (ago, left) => `a loader found nothing${ago}, and getOrSet remembers that${left}`,
+  expired: (ago) => `its time ran out${ago}`,
+  deleted: (ago) => `a client deleted it${ago}`,
+  invalidated: () => "one of its tags was invalidated, or its prefix was cleared",
+  loading: (ago) => `a client began to load it${ago}`,
+  "not-loaded": (ago) =>
+    `a load began${ago}, but failed, found nothing or returned a value that was not stored`,
+  "in-transaction": () => "a transaction is changing it",
+  unknown: () => "it was never written, was evicted or cleared, or the replicas have forgotten its removal",
+};
 
 /** What one replica holds under a key. Times are Unix ms. */
 export interface CopyState {
@@ -80,4 +96,10 @@ function valueStateOf(entry: Entry, { wallMs, isLoading }: KeyStateParts): CopyS
 export function decisiveCopyOf<Copy extends CopyState>(copies: readonly Copy[]): Copy | undefined {
   const rankOf = ({ state }: CopyState): number => STATES.indexOf(state);
   return [...copies].sort((a, b) => (b.version ?? 0) - (a.version ?? 0) || rankOf(a) - rankOf(b))[0];
+}
+
+/** Says in a sentence how the key came into its state, and when that ends. */
+export function reasonOf({ state, since, until }: CopyState, nowMs: number): string {
+  const ago = since === undefined ? "" : ` ${formatSpan(nowMs - since)} ago`;
+  return SENTENCES[state](ago, until === undefined ? "" : ` for another ${formatSpan(until - nowMs)}`);
 }

@@ -14,7 +14,7 @@ interface Kind {
   readonly title: string;
   pick(figures: SampleMetrics): number | undefined;
   word(value: number | undefined): string;
-  /** A fixed maximum for the y axis. By default the axis scales to the data. */
+  /** The value that is drawn at full height, at that point's time. By default it is the highest value. */
   readonly top?: (figures: SampleMetrics) => number;
   /** Whether any value above 0 is a problem. Such a chart turns red. */
   readonly isFault?: boolean;
@@ -82,15 +82,19 @@ export class Charts {
     for (const { kind, figure, now, most, line, area, axis } of this.#charts) {
       const values = points.map(({ figures }) => kind.pick(figures));
       const high = values.reduce<number>((top, value) => Math.max(top, value ?? 0), 0);
-      const top = (last && kind.top?.(last)) || high || 1;
       figure.toggleAttribute("data-fault", kind.isFault === true && high > 0);
       axis.replaceChildren(...labelsOf(time));
       setText(now, kind.word(last && kind.pick(last)));
       const isMemory = kind.title === "Memory" && last !== undefined;
       setText(most, isMemory ? `of ${formats.bytes(last.bytesMax)}` : `at most ${kind.word(high)}`);
-      const runs = runsOf(points.map(({ atMs }, index) => ({ atMs, value: values[index] })));
+      const runs = runsOf(
+        points.map(({ atMs, figures }, index) => {
+          const value = values[index];
+          return { atMs, value: value && value / (kind.top?.(figures) || high) };
+        }),
+      );
       const x = (atMs: number) => ((WIDTH * (atMs - time.fromMs)) / time.spanMs).toFixed(1);
-      const y = (value: number) => (HEIGHT - 1 - (HEIGHT - 3) * Math.min(1, value / top)).toFixed(1);
+      const y = (value: number) => (HEIGHT - 1 - (HEIGHT - 3) * Math.min(1, value)).toFixed(1);
       const lines = runs.map((run) => run.map(({ atMs, value }) => `${x(atMs)} ${y(value)}`).join("L"));
       line.setAttribute("d", lines.map((run) => `M${run}`).join(""));
       const areas = runs.map(

@@ -1,9 +1,16 @@
-// The dashboard's keys panel: lookup and search, hot keys, largest keys and usage by prefix.
+// The dashboard's keys panel: lookup and search, hot keys, largest keys and usage by namespace and prefix.
 
+import { namespaceOf, pathOf } from "../../base/keys/nested-names.ts";
 import { escapeControls, escapeWithinLines } from "../../base/text/escape-controls.ts";
 import { countOf } from "../../base/text/text-table.ts";
-import { estimateHotKeys, estimatePrefixes, largestKeysOf, type Ranking } from "../cluster-totals.ts";
-import { abbreviated, keyOfText, textOfKey } from "../key-text.ts";
+import {
+  estimateHotKeys,
+  estimatePrefixes,
+  largestKeysOf,
+  listedShares,
+  type Ranking,
+} from "../cluster-totals.ts";
+import { abbreviated, keyOfText, textOfKey, textOfPrefix } from "../key-text.ts";
 import type { ClusterReport, KeyReport, SearchReport } from "../node-and-cluster-reports.ts";
 import { byId, fill, make, setText } from "./dom.ts";
 import { failureOf, formats } from "./formats.ts";
@@ -12,23 +19,41 @@ import { textOfValue } from "./value-preview.ts";
 const SHOWN = 8;
 /** Timeout for a key lookup or search. It is longer than the node's own time limit for a search. */
 const ANSWER_MS_MAX = 10_000;
+/** The most rows of namespaces that are drawn. A search also finds the smaller ones. */
+const ROWS_MAX = 1_000;
+
+/** The prefixes of the namespaces in the latest report. */
+let namespaces: readonly string[] = [];
 
 /** Attaches the handler of the form that looks up a key or searches by prefix. */
 export function startLookup(): void {
   byId("lookup").addEventListener("submit", (event) => {
     event.preventDefault();
     const text = keyOfText(byId<HTMLInputElement>("key").value);
-    for (const id of ["matches", "found"]) byId(id).replaceChildren();
-    if (event.submitter?.id !== "search") lookUp(text);
-    else void load(byId("matches"), `/page/search?${new URLSearchParams({ prefix: text })}`, matchesOf);
+    byId("matches").replaceChildren();
+    if (event.submitter?.id === "search") search(text);
+    else lookUp(text);
   });
+}
+
+/** Lists the keys that begin with the text or are in a namespace of that name, and similar namespaces. */
+function search(text: string): void {
+  const isSimilar = (name: string): boolean => text !== "" && name.toLowerCase().includes(text.toLowerCase());
+  const similar = namespaces.filter((prefix) => pathOf(prefix).some(isSimilar)).slice(0, ROWS_MAX);
+  const named = similar.filter((prefix) => pathOf(prefix).at(-1) === text);
+  const query = new URLSearchParams([text, ...named.slice(0, SHOWN)].map((prefix) => ["prefix", prefix]));
+  byId("found").replaceChildren();
+  void load(byId("matches"), `/page/search?${query}`, (report: SearchReport) => [
+    ...matchesOf(report),
+    ...(similar.length === 0 ? [] : listOf("Namespaces that match:", similar.map(prefixButton))),
+  ]);
 }
 
 function lookUp(key: string): void {
   void load(byId("found"), `/page/key?${new URLSearchParams({ key })}`, factsOf);
 }
 
-/** Fetches JSON and renders it into `target`. A late response is not shown if a newer request has started. */
+/** Fetches JSON, renders it into `target` and scrolls there. A newer request discards a late response. */
 async function load<T>(target: Element, url: string, render: (report: T) => readonly Node[]): Promise<void> {
   const placeholder = make("p", {}, "Looking…");
   target.replaceChildren(placeholder);
@@ -39,28 +64,32 @@ async function load<T>(target: Element, url: string, render: (report: T) => read
   } catch (error) {
     setText(placeholder, failureOf(error, ANSWER_MS_MAX));
   }
+  // If the answer is higher than the screen, its start matters most.
+  for (const part of [target, target.firstElementChild]) part?.scrollIntoView({ block: "nearest" });
 }
 
 function matchesOf({ keys, hasMore, problem }: SearchReport): readonly Node[] {
   const count = countOf(keys.length, "key");
   const summary = hasMore ? `${count} shown, and more match: use a longer prefix.` : `${count} found.`;
-  return [
-    make("p", {}, problem === undefined ? summary : `${summary} ${problem}.`),
-    make("ul", {}, ...buttonsOf(keys).map((button) => make("li", {}, button))),
-  ];
+  return listOf(problem === undefined ? summary : `${summary} ${problem}.`, buttonsOf(keys));
+}
+
+function listOf(title: string, buttons: readonly Node[]): readonly Node[] {
+  return [make("p", {}, title), make("ul", {}, ...buttons.map((button) => make("li", {}, button)))];
 }
 
 function factsOf(report: KeyReport): readonly Node[] {
-  const { outcome, slot, replicas, ttlMs = 0, tags = [], version, bytes = 0, format } = report;
-  if (outcome === "forbidden") return [new Text("Your user may not read this key.")];
+  const { outcome, slot, replicas, state, ttlMs, tags = [], version, bytes = 0, format } = report;
+  if (outcome === "forbidden") return [make("p", {}, "Your user may not read this key.")];
   const facts: (readonly [string, string])[] = [
     ["key", textOfKey(report.key)],
     ["replicas", `${replicas.join(", ")} (slot ${slot})`],
   ];
   if (outcome === "failed") facts.push(["not read", report.reason ?? ""]);
-  if (outcome === "absent") facts.push(["value", "none"]);
+  if (state !== undefined) facts.push(["state", state]);
+  else if (outcome === "absent") facts.push(["value", "none"]);
   if (outcome === "found") {
-    facts.push(["time left", ttlMs === 0 ? "no expiry" : formats.duration(ttlMs)]);
+    if (ttlMs !== undefined) facts.push(["time left", ttlMs === 0 ? "no expiry" : formats.duration(ttlMs)]);
     facts.push(["version", String(version)]);
     if (tags.length > 0) facts.push(["tags", tags.join(", ")]);
     facts.push(["size", `${formats.bytes(bytes)}, ${format}`]);
@@ -72,13 +101,15 @@ function factsOf(report: KeyReport): readonly Node[] {
     : [list];
 }
 
-/** Renders the lists of hot keys, largest keys and usage by prefix. */
+/** Renders the lists of hot keys, largest keys and usage by namespace and prefix. */
 export function showCensus({ members, nodes }: ClusterReport): void {
   showRanking("busiest", estimateHotKeys(nodes), formats.share);
   showRanking("largest", largestKeysOf(nodes), formats.bytes);
-  const prefixes = estimatePrefixes({ members, nodes }).slice(0, SHOWN);
-  const names = prefixes.map(({ prefix }) => escapeControls(prefix) || "(others)");
-  fill(byId("prefixes"), names, () => items(names.map((name) => make("code", {}, name))));
+  const all = listedShares(estimatePrefixes({ members, nodes }), SHOWN);
+  namespaces = all.map(({ prefix }) => namespaceOf(prefix)).filter(Boolean);
+  const prefixes = all.slice(0, ROWS_MAX);
+  const names = prefixes.map(({ prefix }) => prefix);
+  fill(byId("prefixes"), names, () => items(names.map(prefixButton)));
   showAmounts(
     "prefixes",
     prefixes.map(
@@ -112,13 +143,20 @@ function showAmounts(id: string, amounts: readonly string[]): void {
 /** Returns a button for each key, which looks it up. */
 function buttonsOf(keys: readonly string[]): readonly Node[] {
   const labels = abbreviated(keys.map(textOfKey));
-  return keys.map((key, index) => {
-    const button = make(
-      "button",
-      { type: "button", title: textOfKey(key) },
-      make("code", {}, labels[index]!),
-    );
-    button.addEventListener("click", () => lookUp(key));
-    return button;
+  return keys.map((key, index) => buttonOf(key, labels[index]!, () => lookUp(key)));
+}
+
+/** Returns a button that lists the keys of a namespace or prefix. */
+function prefixButton(prefix: string): Node {
+  if (prefix === "") return make("code", {}, "(others)");
+  return buttonOf(prefix, textOfPrefix(prefix), () => {
+    byId<HTMLInputElement>("key").value = textOfKey(prefix);
+    search(prefix);
   });
+}
+
+function buttonOf(stored: string, label: string, onClick: () => void): Node {
+  const button = make("button", { type: "button", title: textOfKey(stored) }, make("code", {}, label));
+  button.addEventListener("click", onClick);
+  return button;
 }

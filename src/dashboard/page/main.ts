@@ -10,8 +10,8 @@ import { describeProgress } from "../../core/rebalance/copy-progress.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import { describeContents, replicationOf } from "../cluster-totals.ts";
 import { verdictOf, warningsOf } from "../health-banner.ts";
-import { History, type Line } from "../history.ts";
-import type { ClusterReport, Move, NodeReport } from "../node-and-cluster-reports.ts";
+import { History } from "../history.ts";
+import type { ClusterEvent, ClusterReport, Move, NodeReport } from "../node-and-cluster-reports.ts";
 import { type Change, stepsFor } from "../operator-commands.ts";
 import { timeAxisOf } from "../time-axis.ts";
 import { Charts } from "./charts.ts";
@@ -24,7 +24,6 @@ import { RingView } from "./ring-view.ts";
 
 const ASK_MS_MAX = 5_000;
 const AGAIN_MS = 1_000;
-const LINES_SHOWN = 100;
 /** Rows of the node table that are visible without scrolling. */
 const ROWS_SEEN = 11;
 /** Limit on the node table's rows: a browser needs 0.3 s to lay out a thousand rows after each change. */
@@ -86,6 +85,7 @@ function show(report: ClusterReport): void {
   const rows = members.map((member) => ({
     member,
     isSlow: slow.has(member.id),
+    isUnreachable: !member.isReachable && !report.isConnecting,
     report: report.nodes.find(({ id }) => id === member.id),
     last: history.of(member.id).at(-1),
   }));
@@ -112,7 +112,7 @@ function showVerdict(report: ClusterReport): void {
   byId("verdict").dataset.degree = degree;
   document.title = `${sentence.split(/\W/)[0]} · Ringhold ${report.clusterName}`;
   setText(byId("sentence"), sentence);
-  setText(byId("contents"), describeContents(report));
+  setText(byId("contents"), isStarting(report) ? "" : describeContents(report));
   const since = sinceMs === undefined ? "" : `For ${formats.duration(report.nowMs - sinceMs)}. `;
   setText(byId("advice"), since + advice);
   setText(byId("warnings"), warningsOf(report).join(" "));
@@ -155,16 +155,22 @@ function showRing(report: ClusterReport, members: readonly MemberStatus[]): void
   }));
   const { slotsComplete, caption } = replicationOf({ ...report, lacking });
   ring.show({ arcs, moves, centre: caption });
-  const text =
+  const known =
     slotsComplete < SLOT_COUNT && degree === "degraded"
       ? "Inner band: keys that wait for a copy"
       : `${formats.count(slotsComplete)} of ${formats.count(SLOT_COUNT)} slots have all their copies`;
+  const text = isStarting(report) ? "The copies are not known yet" : known;
   const shares = members.map(({ id, share }) => `${id} ${formats.share(share)}`);
   byId("ring").setAttribute("aria-label", `${text}. ${shares.join(", ")}`);
   if (!isPointed) setText(byId("ring-note"), text);
   const copying = nodes.filter(({ slotsTotal }) => slotsTotal > 0);
   const progress = copying.map((node) => [node.id, node.slotsDone, node.slotsReceived, node.slotsTotal]);
   fill(byId("moves"), [progress, moves], () => copying.map((node) => transferItem(node, moves)));
+}
+
+/** Whether the serving node knows too little to speak for the cluster. */
+function isStarting({ isConnecting, members }: ClusterReport): boolean {
+  return isConnecting || members.every(({ slotsOwned }) => slotsOwned === 0);
 }
 
 function transferItem(node: NodeReport, moves: readonly Move[]): Node {
@@ -207,14 +213,15 @@ function showCharts({ nodes, nowMs }: ClusterReport): void {
 }
 
 function showJournal({ nodes }: ClusterReport): void {
-  const lines = history.lines.slice(0, LINES_SHOWN);
-  fill(byId("journal"), lines, () => lines.map((line) => journalItem(line, nodes.length)));
+  const { events } = history;
+  const items = (): readonly Node[] => events.map((event) => journalItem(event, nodes.length > 2));
+  fill(byId("journal"), [events, nodes.length > 2], items);
 }
 
-function journalItem({ atMs, member, what, degree, by }: Line, nodes: number): Node {
+function journalItem({ atMs, member, what, degree, by }: ClusterEvent, hasWitnesses: boolean): Node {
   const time = make("time", { datetime: new Date(atMs).toISOString() }, formats.clock(atMs));
   // If only one node reported the event, show its name: that node may itself be the faulty one.
-  const isAlone = by.length === 1 && by[0] !== member && nodes > 2;
+  const isAlone = by.length === 1 && by[0] !== member && hasWitnesses;
   const text = make("span", { "data-degree": degree }, make("b", {}, member), ` ${what}`);
   return make("li", {}, time, text, ...(isAlone ? [make("small", {}, `says ${by[0]}`)] : []));
 }

@@ -10,6 +10,7 @@ import { formats } from "./formats.ts";
 export interface NodeRow {
   readonly member: MemberStatus;
   readonly isSlow: boolean;
+  readonly isUnreachable: boolean;
   /** The member's own report; `undefined` if the member did not answer. */
   readonly report: NodeReport | undefined;
   readonly last: Sample | undefined;
@@ -19,11 +20,12 @@ export interface NodeRow {
 export function stateOf({
   member,
   isSlow,
+  isUnreachable,
 }: NodeRow): readonly [word: string, degree: "good" | "news" | "bad"] {
-  const { liveness, ringState, isSettled, isReachable } = member;
+  const { liveness, ringState, isSettled } = member;
   if (ringState === "left" || ringState === "evicted") return [ringState, "news"];
   if (liveness === "dead") return ["dead", "bad"];
-  if (!isReachable) return ["unreachable", "bad"];
+  if (isUnreachable) return ["unreachable", "bad"];
   if (liveness === "suspect") return ["suspect", "news"];
   if (isSlow) return ["slow", "news"];
   if (ringState === "active") return isSettled ? ["active", "good"] : ["filling", "news"];

@@ -7,10 +7,9 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { ReportMessage } from "../../core/messages/node-info.ts";
 import { rememberByLists } from "../../core/ring/memoize-list-pairs.ts";
-import type { NodeStatus } from "../../core/status.ts";
+import { isConnecting, type NodeStatus } from "../../core/status.ts";
 import {
   type ClusterReport,
-  JOURNAL_MAX,
   type JournalEntry,
   type Move,
   type NodeReport,
@@ -20,6 +19,7 @@ import {
   type Sample,
 } from "../../dashboard/node-and-cluster-reports.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/time/real-timers.ts";
+import { MergedEvents } from "./merged-events.ts";
 
 /** How long the reports from one poll of the other nodes are reused before polling again. */
 const FRESH_MS = 800;
@@ -36,6 +36,7 @@ const MEMBERS_WITH_HISTORY = 64;
 const ANSWERS_MAX = 4;
 /** Maximum slot transfers (source and target pairs) in a report; more would be unreadable. */
 const MOVES_MAX = 100;
+const EVENTS_SHOWN = 100;
 
 export interface ClusterReportPorts {
   status(): NodeStatus;
@@ -46,12 +47,13 @@ export interface ClusterReportPorts {
   tell(member: MemberId, message: ReportMessage): boolean;
 }
 
-/** The data that one node has reported. Each item is paired with the number of the poll that fetched it. */
+/** The data that one node has reported. Each sample is paired with the number of the poll that fetched it. */
 interface CachedReport {
   last: NodeReport;
   round: number;
   readonly samples: (readonly [round: number, sample: Sample])[];
-  readonly journal: (readonly [round: number, entry: JournalEntry])[];
+  /** The entries that the end of the poll will merge. */
+  readonly journal: JournalEntry[];
 }
 
 /** Polls the members for their reports, and serves incremental cluster reports to dashboards. */
@@ -62,9 +64,13 @@ export class ClusterReports {
   readonly #asked = new Set<MemberId>();
   /** Cached JSON responses, keyed by the number of the last poll that the requesting browser has seen. */
   readonly #answers = new Map<number, string>();
-  #round = 0;
+  readonly #merged = new MergedEvents();
+  /** Begins at random, so that no browser's number from before a restart of this node is taken for known. */
+  #round = Math.floor(Math.random() * 2 ** 52);
   /** The number of the oldest polling round whose results are still cached. */
-  #firstRound = 1;
+  #firstRound = this.#round + 1;
+  /** The number of the last poll that found new events. */
+  #eventsRound = 0;
   /** The number of the last poll of the nodes that found something new to show. */
   #changedRound = 0;
   #summary = "";
@@ -104,9 +110,11 @@ export class ClusterReports {
   #reportSince(round: number): ClusterReport {
     const isWhole = this.#isUnknown(round);
     const status = this.#ports.status();
-    const nodes = [...this.#reports.values()]
-      .filter((cached) => this.#round - cached.round < RECENT_ROUNDS)
-      .map((cached) => newIn(cached, isWhole ? 0 : round));
+    const since = isWhole ? 0 : round;
+    const nodes = (areRecent: boolean): readonly NodeReport[] =>
+      [...this.#reports.values()]
+        .filter((cached) => this.#round - cached.round < RECENT_ROUNDS === areRecent)
+        .map((cached) => newIn(cached, since));
     return {
       round: this.#round,
       isWhole,
@@ -121,9 +129,12 @@ export class ClusterReports {
       lacking: status.isSafe ? {} : underReplicatedByOwner(this.#ports.view, status),
       phase: status.change.phase,
       change: status.change,
+      isConnecting: isConnecting(status),
       copiesMin: status.copiesMin,
       moves: status.change.phase === "none" ? [] : movesOf(this.#ports.view),
-      nodes,
+      nodes: nodes(true),
+      silentNodes: nodes(false).map(({ id, samples }) => ({ id, samples })),
+      ...((isWhole || this.#eventsRound > round) && { events: this.#merged.events.slice(0, EVENTS_SHOWN) }),
     };
   }
 
@@ -165,10 +176,11 @@ export class ClusterReports {
       this.#round - round < RECENT_ROUNDS,
     ]);
     const summary = JSON.stringify([members, change.phase, nodes]);
-    const hasMore = [...this.#reports.values()].some(({ samples, journal }) =>
-      [samples.at(-1), journal.at(-1)].some((last) => last?.[0] === this.#round),
-    );
-    if (summary !== this.#summary || hasMore) this.#changedRound = this.#round;
+    const journals = [...this.#reports].map(([id, { journal }]) => ({ id, journal: journal.splice(0) }));
+    if (this.#merged.add(journals)) this.#eventsRound = this.#round;
+    const hasSamples = [...this.#reports.values()].some(({ samples }) => samples.at(-1)?.[0] === this.#round);
+    if (summary !== this.#summary || hasSamples || this.#eventsRound === this.#round)
+      this.#changedRound = this.#round;
     this.#summary = summary;
   }
 
@@ -203,9 +215,8 @@ export class ClusterReports {
     cached.round = this.#round;
     cached.last = { ...report, samples: [], journal: [] };
     for (const sample of report.samples) cached.samples.push([round, sample]);
-    for (const entry of report.journal) cached.journal.push([round, entry]);
+    cached.journal.push(...report.journal);
     cached.samples.splice(0, cached.samples.length - SAMPLES_MAX);
-    cached.journal.splice(0, cached.journal.length - JOURNAL_MAX);
   }
 
   #forget(): void {
@@ -216,13 +227,8 @@ export class ClusterReports {
   }
 }
 
-function newIn({ last, samples, journal }: CachedReport, since: number): NodeReport {
-  const isNew = ([round]: readonly [number, unknown]) => round > since;
-  return {
-    ...last,
-    samples: samples.filter(isNew).map(([, sample]) => sample),
-    journal: journal.filter(isNew).map(([, entry]) => entry),
-  };
+function newIn({ last, samples }: CachedReport, since: number): NodeReport {
+  return { ...last, samples: samples.filter(([round]) => round > since).map(([, sample]) => sample) };
 }
 
 /** Counts, per owner node, the hash slots that have a replica that is not alive or not yet in sync. */

@@ -29,6 +29,6 @@ export function createDashboardApi(ports: DashboardApiPorts): DashboardApi {
     cluster: (round) => reports.since(round),
     key: (key) => lookup.find(key),
     copy: (key) => lookup.copyOf(key),
-    search: (prefix) => search.find(prefix),
+    search: (prefixes) => search.find(prefixes),
   };
 }

@@ -8,6 +8,14 @@ import { JOURNAL_MAX, type JournalEntry } from "../../dashboard/node-and-cluster
 /** Identical messages are suppressed for this long. */
 const REPEAT_MS = 60_000;
 
+/** The lines that say that a member is away. They hold until a good line about it follows. */
+export const ABSENCES = {
+  suspect: "is suspected",
+  dead: "is dead",
+  left: "left",
+  evicted: "was evicted",
+} as const;
+
 type Line = Omit<JournalEntry, "atMs">;
 
 /** The dashboard's log line for an event; `undefined` for events that are not shown. */
@@ -15,13 +23,11 @@ export function lineOf(event: NodeEvent): Line | undefined {
   switch (event.type) {
     case "memberLiveness":
       if (event.liveness === "alive") return about(event.member, "is alive", "good");
-      if (event.liveness === "suspect") return about(event.member, "is suspected", "news");
-      return about(event.member, "is dead", "news");
+      return about(event.member, ABSENCES[event.liveness], "news");
     case "memberRingState":
       if (event.ringState === "active") return about(event.member, "joined the ring", "good");
-      if (event.ringState === "left") return about(event.member, "left", "news");
-      if (event.ringState === "evicted") return about(event.member, "was evicted", "news");
-      return undefined;
+      if (event.ringState !== "left" && event.ringState !== "evicted") return undefined;
+      return about(event.member, ABSENCES[event.ringState], "news");
     case "memberPlace": {
       const zone = event.zone && ` in zone ${event.zone}`;
       return about(event.member, `has weight ${event.weight}${zone}`, "news");

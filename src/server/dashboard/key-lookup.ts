@@ -133,14 +133,15 @@ export class KeyLookup {
     if (!reply.found) return { outcome: "absent" };
     const expiresAt = freshUntil(reply);
     const { format, value } = bareValue(reply);
+    const leftMs = expiresAt - this.#ports.wallMs();
     const isShown = value.length <= SHOWN_BYTES_MAX;
     return {
       outcome: "found",
       version: reply.version,
-      ttlMs: expiresAt === 0 ? 0 : Math.max(1, expiresAt - this.#ports.wallMs()),
+      ...((expiresAt === 0 || leftMs > 0) && { ttlMs: Math.max(0, leftMs) }),
       tags: hasMetadata(reply.format, reply.value) ? tagsOf(reply.value).map(textOf) : [],
       format: collectionKindOf({ format, value }) ?? FORMATS[format],
-      bytes: value.length,
+      bytes: reply.value.length,
       ...(isShown ? { value: Buffer.from(value).toString("base64") } : {}),
     };
   }

@@ -2,7 +2,6 @@
 // until it has enough keys or its time is up. The result says if some slots could not be listed.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import { ScanCursor } from "../../core/read/scan-cursor.ts";
 import { nodeRouting, ScanPlanner, type ScanRouting } from "../../core/read/scan-planner.ts";
@@ -34,28 +33,32 @@ export class KeySearch {
     this.#ports = ports;
   }
 
-  /** Lists the cache keys that begin with `prefix`. The caller must check the user's permissions. */
-  async find(prefix: string): Promise<SearchReport> {
+  /** Lists the keys within any of the prefixes. The caller must check the user's permissions. */
+  async find(prefixes: readonly string[]): Promise<SearchReport> {
     if (this.#running >= SEARCHES_MAX)
       return { keys: [], hasMore: false, problem: "Too many searches are running: try again in a moment" };
     this.#running++;
     try {
-      return await this.#search(prefix);
+      const reports = await Promise.all(prefixes.map((prefix) => this.#search(prefix)));
+      const keys = [...new Set(reports.flatMap((report) => report.keys))].sort();
+      const problem = reports.find((report) => report.problem !== undefined)?.problem;
+      const hasMore = keys.length > FOUND_KEYS_MAX;
+      return { keys: keys.slice(0, FOUND_KEYS_MAX), hasMore, ...(problem !== undefined && { problem }) };
     } finally {
       this.#running--;
     }
   }
 
-  async #search(prefix: string): Promise<SearchReport> {
+  async #search(prefix: string): Promise<Omit<SearchReport, "hasMore">> {
     const { scan, monoMs, view } = this.#ports;
     const untilMs = monoMs() + SEARCH_MS_MAX;
     const failed = new Set<MemberId>();
     const routing = nodeRouting(view);
     const stateOf: ScanRouting["stateOf"] = (id) => (failed.has(id) ? "unreachable" : routing.stateOf(id));
     const cursor = new ScanCursor(new ScanPlanner({ ...routing, stateOf }, "scan"));
-    const found: string[] = [];
+    const keys: string[] = [];
     const [searched, skipped] = [new Set<Slot>(), new Set<Slot>()];
-    while (cursor.question !== undefined && found.length <= FOUND_KEYS_MAX && monoMs() < untilMs) {
+    while (cursor.question !== undefined && keys.length <= FOUND_KEYS_MAX && monoMs() < untilMs) {
       const { member, ...range } = cursor.question;
       if (stateOf(member) === "unreachable") {
         for (const slot of range.slots) skipped.add(slot);
@@ -64,7 +67,7 @@ export class KeySearch {
       }
       const answer = await scan(member, { ...range, prefix, limit: FOUND_KEYS_MAX + 1 });
       if (answer.kind === "scanned") {
-        found.push(...cursor.answered(answer).filter((key) => !isReservedKey(key)));
+        keys.push(...cursor.answered(answer));
         for (const slot of range.slots.slice(0, answer.slotsDone)) searched.add(slot);
       } else {
         // A member that may not answer alone can still answer as one of several.
@@ -73,13 +76,11 @@ export class KeySearch {
       }
       await sleep(PAUSE_MS);
     }
-    const keys = found.sort().slice(0, FOUND_KEYS_MAX);
-    const hasMore = found.length > FOUND_KEYS_MAX;
     const isOver = cursor.question === undefined;
-    if (hasMore || (isOver && skipped.size === 0)) return { keys, hasMore };
+    if (keys.length > FOUND_KEYS_MAX || (isOver && skipped.size === 0)) return { keys };
     for (const slot of [...skipped, ...(cursor.question?.slots ?? [])]) searched.delete(slot);
     const reason = isOver ? "too few replicas of the rest answered" : "the time limit was reached";
     const percent = Math.floor((100 * searched.size) / SLOT_COUNT);
-    return { keys, hasMore, problem: `Only ${percent} % of the slots were searched: ${reason}` };
+    return { keys, problem: `Only ${percent} % of the slots were searched: ${reason}` };
   }
 }

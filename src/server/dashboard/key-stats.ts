@@ -1,4 +1,4 @@
-// Estimates key counts and sizes by prefix, and finds the largest keys.
+// Estimates key counts and sizes by prefix and namespace, and finds the largest keys.
 //
 // Each sample continues where the previous one ended, so in time all slots are visited (large ones only in
 // part), and the largest keys found so far are kept. Prefixes count only the slots that this node owns, so
@@ -8,10 +8,12 @@
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import type { Slot } from "../../base/ids.ts";
-import { describeKey } from "../../base/keys/redis-key-encoding.ts";
+import { NAMESPACE_MARK, namesOf, namespaceOf } from "../../base/keys/nested-names.ts";
+import { clientKeyOf, databaseOf, databasePrefix } from "../../base/keys/redis-key-encoding.ts";
 import { isRecordKey } from "../../core/store/entry.ts";
 import type { EntryHead, Store } from "../../core/store/store.ts";
-import type { NodeReport, PrefixShare } from "../../dashboard/node-and-cluster-reports.ts";
+import { listedShares } from "../../dashboard/cluster-totals.ts";
+import { type NodeReport, PREFIXES_MAX, type PrefixShare } from "../../dashboard/node-and-cluster-reports.ts";
 
 /** The most keys read from one slot (about 1 ms of work). No further slot is sampled after this many keys. */
 const KEYS_MAX = 2_000;
@@ -43,7 +45,9 @@ export class KeySampler {
     for (const { key, size } of [...earlier, ...[...owned, ...others].map(([head]) => head)])
       if (size !== undefined && !isRecordKey(key)) sizes.set(key, size);
     this.#largest = [...sizes].sort((a, b) => b[1] - a[1]).slice(0, SHOWN);
-    return { prefixes: prefixesOf(owned), largest: this.#largest };
+    // The limit falls as the cluster grows, so that its report has no more rows than there are slots.
+    const countMax = Math.min(PREFIXES_MAX, Math.max(SHOWN, slots.owned.length));
+    return { prefixes: sharesOf(owned).slice(0, countMax), largest: this.#largest };
   }
 
   #sample(part: keyof HeldSlots, { [part]: slots }: HeldSlots, store: SampledStore): readonly Sampled[] {
@@ -72,22 +76,33 @@ export class KeySampler {
   }
 }
 
-function prefixesOf(sampled: readonly Sampled[]): readonly PrefixShare[] {
+/** Sums up all namespaces and the largest other prefixes, the largest first. */
+function sharesOf(sampled: readonly Sampled[]): readonly PrefixShare[] {
   const byPrefix = new Map<string, { keys: number; bytes: number }>();
   for (const [{ key, size }, weight] of sampled) {
     if (size === undefined || isRecordKey(key)) continue;
-    const prefix = prefixOf(describeKey(key));
-    const sum = byPrefix.get(prefix) ?? { keys: 0, bytes: 0 };
-    byPrefix.set(prefix, { keys: sum.keys + weight, bytes: sum.bytes + weight * size });
+    for (const prefix of prefixesOf(key)) {
+      const sum = byPrefix.get(prefix) ?? { keys: 0, bytes: 0 };
+      byPrefix.set(prefix, { keys: sum.keys + weight, bytes: sum.bytes + weight * size });
+    }
   }
-  return [...byPrefix]
-    .map(([prefix, sum]) => ({ prefix, keys: Math.round(sum.keys), bytes: Math.round(sum.bytes) }))
-    .sort((a, b) => b.bytes - a.bytes)
-    .slice(0, SHOWN);
+  const shares = [...byPrefix].map(([prefix, sum]) => ({
+    prefix,
+    keys: Math.round(sum.keys),
+    bytes: Math.round(sum.bytes),
+  }));
+  return listedShares(shares, SHOWN);
 }
 
-/** The key up to its first `:`, `/` or `.`, the usual separators; "" if there is none. */
-function prefixOf(key: string): string {
-  const end = key.search(/[:/.]/);
-  return end === -1 || end >= PREFIX_CHARACTERS_MAX ? "" : key.slice(0, end + 1);
+/**
+ * Returns the key up to its first `:`, `/` or `.`, the usual separators, and each namespace that contains it;
+ * or only "". A search for any of them finds the key.
+ */
+function prefixesOf(stored: string): readonly string[] {
+  const key = clientKeyOf(stored);
+  const namespaces = namesOf(key).map(namespaceOf).filter(Boolean);
+  const outside = namespaces.length === 0 ? key : key.slice(0, key.indexOf(NAMESPACE_MARK));
+  const end = outside.slice(0, PREFIX_CHARACTERS_MAX).search(/[:/.]/);
+  const prefixes = end === -1 ? namespaces : [key.slice(0, end + 1), ...namespaces];
+  return prefixes.length === 0 ? [""] : prefixes.map((prefix) => databasePrefix(databaseOf(stored)) + prefix);
 }

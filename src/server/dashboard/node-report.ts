@@ -96,6 +96,7 @@ export class OwnReport {
       bytesMax: status.store.bytesMax,
       recentReads: this.#ports.metrics.hotKeys.recentReads,
       busiest: this.#ports.metrics.hotKeys.top(),
+      otherReads: this.#ports.metrics.hotKeys.otherReads(),
       ...this.#censusAt(untilMs),
     };
   }

@@ -2,8 +2,10 @@
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
 import { type Grants, maySeeKey } from "../../base/connection/acl-grants.ts";
+import { escaped, NAMESPACE_MARK } from "../../base/keys/nested-names.ts";
 import type { CopyState } from "../../core/read/key-state.ts";
 import type { ClusterReport, KeyReport, SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
+import { prefixOfPath } from "../../io/namespace-prefix.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";
 
@@ -14,10 +16,12 @@ export interface PageSources {
   key(key: string): Promise<KeyReport>;
   /** This node's own copy of a key, for `ringhold explain`. */
   copy(key: string): CopyState;
-  search(prefix: string): Promise<SearchReport>;
+  search(prefixes: readonly string[]): Promise<SearchReport>;
 }
 
 const TEXT = "text/plain; charset=utf-8";
+/** A search scans all slots once for each prefix, and ignores further ones. */
+const SEARCHED_PREFIXES_MAX = 4;
 const API_PATHS = ["/page/cluster", "/page/key", "/page/copy", "/page/search"];
 
 /** Answers a dashboard route; `undefined` for any other path. */
@@ -52,7 +56,7 @@ export async function pageAnswer(
   const asked = new URLSearchParams(query);
   if (path === "/page/cluster")
     return json(withGrantedKeys(await sources.cluster(Number(asked.get("since")) || 0), access.grants));
-  if (path === "/page/search") return await searchAnswer(asked.get("prefix") ?? "", access.grants, sources);
+  if (path === "/page/search") return await searchAnswer(asked.getAll("prefix"), access.grants, sources);
   const key = asked.get("key") ?? "";
   if (key === "" || Buffer.byteLength(key) > KEY_BYTES_MAX)
     return {
@@ -76,15 +80,19 @@ function withGrantedKeys(text: string, grants: Grants | undefined): string {
   return JSON.stringify({ ...report, nodes } satisfies ClusterReport);
 }
 
+/** Searches within the prefixes, and in the namespace that has the first as its name. */
 async function searchAnswer(
-  prefix: string,
+  [text = "", ...others]: readonly string[],
   grants: Grants | undefined,
   sources: PageSources,
 ): Promise<Answer> {
-  if (Buffer.byteLength(prefix) > KEY_BYTES_MAX)
+  const named = text === "" || text.includes(NAMESPACE_MARK) ? [] : [prefixOfPath(escaped(text))];
+  const prefixes = [...new Set([text, ...named, ...others])].slice(0, SEARCHED_PREFIXES_MAX);
+  if (prefixes.some((prefix) => Buffer.byteLength(prefix) > KEY_BYTES_MAX))
     return { status: 400, type: TEXT, body: `Invalid prefix: pass at most ${KEY_BYTES_MAX} bytes\n` };
   // Permissions are granted by prefix, so checking the search prefix as a key covers all matching keys.
-  if (maySeeKey(grants, prefix)) return json(JSON.stringify(await sources.search(prefix)));
+  const granted = prefixes.filter((prefix) => maySeeKey(grants, prefix));
+  if (granted.length > 0) return json(JSON.stringify(await sources.search(granted)));
   const problem = "Your user may not list these keys: search within a prefix that it may read";
   return json(JSON.stringify({ keys: [], hasMore: false, problem } satisfies SearchReport));
 }

@@ -82,6 +82,17 @@ export class HotKeys {
       .slice(0, SHOWN);
   }
 
+  /** The reads of each tracked key that is not in {@link top}, and was sampled within about a half-life. */
+  otherReads(): readonly number[] {
+    const top = new Map(this.top());
+    return (
+      [...this.#counters]
+        .filter(([key, { samples }]) => samples >= 0.5 && !top.has(key))
+        // Any part of the inherited count can be the key's own.
+        .map(([, { reads, inherited }]) => Math.round(reads + inherited / 2))
+    );
+  }
+
   write(writer: MetricWriter, { grants, hasWholeKeys = false }: MetricsOptions = {}): void {
     const help = "Estimated share of this node's reads that go to the most read key with this prefix";
     writer.metric("ringhold_hot_key_share", "gauge", help);

@@ -147,9 +147,9 @@ describe.runIf(hasBrowser)("The page", () => {
     await using cache = await connect(`ringhold://${address}`, { timeout: 30_000 });
     await cache.set(key, 1, { tags: [key] });
     const { page, problems } = await open(address, {
+      isPhone: true,
       report: (told) => ({ ...told, nodes: told.nodes.map((node) => ({ ...node, largest: [[key, 1]] })) }),
     });
-    await page.setViewportSize({ width: 360, height: 740 });
 
     await page.click("#search");
     await page.locator("#matches button").click();

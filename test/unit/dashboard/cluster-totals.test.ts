@@ -11,6 +11,7 @@ import {
 } from "../../../src/dashboard/cluster-totals.ts";
 import { type NodeReport, parseReport } from "../../../src/dashboard/node-and-cluster-reports.ts";
 import { HotKeys } from "../../../src/server/observability/hot-keys.ts";
+import { IS_QUICK_TIER } from "../../support/budget.ts";
 
 function fourMembers(replicas: number): MemberStatus[] {
   const slots = { slotsOwned: SLOT_COUNT / 4, slotsReplicated: (replicas * SLOT_COUNT) / 4 };
@@ -49,12 +50,21 @@ describe("replicationOf", () => {
     [{ n1: SLOT_COUNT }, 0, "No copy of some keys is usable"],
   ])("says how many copies are left when %j slots lack one", (lacking, copiesMin, text) => {
     expect(
-      replicationOf({ members: fourMembers(3), replicas: 3, lacking, copiesMin }).caption.join(" "),
+      replicationOf({
+        members: fourMembers(3),
+        replicas: 3,
+        lacking,
+        copiesMin,
+        isConnecting: false,
+      }).caption.join(" "),
     ).toBe(text);
   });
 
   test("promises no copy while the node has no ring, as during a recovery", () => {
-    expect(replicationOf({ members: [], replicas: 3, lacking: {}, copiesMin: 0 }).slotsComplete).toBe(0);
+    expect(
+      replicationOf({ members: [], replicas: 3, lacking: {}, copiesMin: 0, isConnecting: false })
+        .slotsComplete,
+    ).toBe(0);
   });
 });
 
@@ -79,7 +89,11 @@ test.each([
 });
 
 test("estimateHotKeys weights each node's keys by its reads, and omits those that would show as 0 %", () => {
-  const node = (recentReads: number, key: string) => ({ recentReads, busiest: [[key, 0.5] as const] });
+  const node = (recentReads: number, key: string) => ({
+    recentReads,
+    busiest: [[key, 0.5] as const],
+    otherReads: [],
+  });
 
   const hot = estimateHotKeys([node(9_999, "hot"), node(1, "rare"), node(0, "earlier")]);
 
@@ -87,17 +101,28 @@ test("estimateHotKeys weights each node's keys by its reads, and omits those tha
 });
 
 describe.each([1, 2, 3])("estimateHotKeys with the traffic of seed %i", (seed) => {
-  /** Spreads reads over five nodes by key, and returns the ranking of each second after the first ten. */
-  function rankings(perSecond: number, seconds: number, keyOf: (prng: Prng) => number) {
+  /** Spreads reads over five nodes, by default by key, and returns the ranking of each second after the first ten. */
+  function rankings(
+    perSecond: number,
+    seconds: number,
+    keyOf: (prng: Prng) => number,
+    nodeOf = (key: number, _: Prng): number => key % 5,
+  ) {
     const prng = new Prng(seed);
     const nodes = Array.from({ length: 5 }, () => new HotKeys(() => prng.float()));
     return Array.from({ length: seconds }, (_, second) => {
       for (let read = 0; read < perSecond; read++) {
         const key = keyOf(prng);
-        nodes[key % nodes.length]!.read(`k${key}`);
+        nodes[nodeOf(key, prng)]!.read(`k${key}`);
       }
       for (const [index, node] of nodes.entries()) node.decay(1_000 * second + 170 * index);
-      return estimateHotKeys(nodes.map((node) => ({ recentReads: node.recentReads, busiest: node.top() })));
+      return estimateHotKeys(
+        nodes.map((node) => ({
+          recentReads: node.recentReads,
+          busiest: node.top(),
+          otherReads: node.otherReads(),
+        })),
+      );
     }).slice(10);
   }
 
@@ -118,6 +143,29 @@ describe.each([1, 2, 3])("estimateHotKeys with the traffic of seed %i", (seed) =
     [20_000, 30],
   ])("shows no key when %i reads a second go evenly to 5,000 keys", (perSecond, seconds) => {
     expect(rankings(perSecond, seconds, (prng) => prng.below(5_000)).flat()).toEqual([]);
+  });
+
+  describe.skipIf(IS_QUICK_TIER && seed > 1).each([
+    ["at their replicas", undefined],
+    ["at any node", (_: number, prng: Prng) => prng.below(5)],
+    ["mostly at one node", (_: number, prng: Prng) => (prng.float() < 0.9 ? 0 : prng.below(5))],
+  ])("when keys are read %s", (_, nodeOf) => {
+    test.each([3, 10, 30, 100, 300, 500])("shows none of %i keys that are read evenly", (count) => {
+      for (const perSecond of [5, 200, 1_000])
+        expect(rankings(perSecond, 30, (prng) => prng.below(count), nodeOf).flat()).toEqual([]);
+    });
+
+    test.each([
+      [1, 1, 1],
+      [1, 0.5, 10],
+      [1, 0.1, 200],
+      [8, 0.8, 5_000],
+    ])("shows %i keys with %f of the reads beside %i others", (hot, share, others) => {
+      const keyOf = (prng: Prng): number =>
+        prng.float() < share ? prng.below(hot) : hot + prng.below(others);
+
+      expect(new Set(rankings(200, 30, keyOf, nodeOf).map(({ length }) => length))).toEqual(new Set([hot]));
+    });
   });
 });
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { databasePrefix } from "../../../src/base/keys/redis-key-encoding.ts";
-import { abbreviated, keyOfText, textOfKey } from "../../../src/dashboard/key-text.ts";
+import { abbreviated, keyOfText, textOfKey, textOfPrefix } from "../../../src/dashboard/key-text.ts";
 import { budget } from "../../support/budget.ts";
 
 test.each([
@@ -27,6 +27,22 @@ test("keyOfText returns the key that textOfKey printed, whatever escapes it imit
     }),
     { numRuns: budget(2_000) },
   );
+});
+
+test.each([
+  ["user:", "user:"],
+  ["%ns/acme:", "acme"],
+  ["app:%ns/a%3Ab%25/v%3A%/%zz\n:", String.raw`app: › a:b% › v: › %zz\u000a`],
+])("textOfPrefix prints %j as %s", (prefix, text) => {
+  expect(textOfPrefix(prefix)).toBe(text);
+});
+
+test("abbreviated keeps a key's namespace whole", () => {
+  const namespace = `app:%ns/${"tenant".repeat(10)}/eu:`;
+
+  expect(abbreviated([namespace + "k".repeat(99)])).toEqual([
+    `${namespace}${"k".repeat(14)}…${"k".repeat(14)}`,
+  ]);
 });
 
 test("abbreviated keeps short texts, and of long ones the ends and where they differ", () => {

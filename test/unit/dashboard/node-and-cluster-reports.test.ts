@@ -27,6 +27,7 @@ const REPORT: NodeReport = {
   bytesMax: 7,
   recentReads: 8.5,
   busiest: [["<b>", 0.5]],
+  otherReads: [3, 1],
   prefixes: [{ prefix: "user:", keys: 3, bytes: 4 }],
   largest: [["a".repeat(1_024), 9]],
 };

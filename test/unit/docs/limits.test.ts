@@ -29,7 +29,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "objects and arrays in a value": ["client VALUE_CONTAINERS_MAX"],
   "tags per value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
   "[namespace](loading.md#namespaces) names with their parents', and the view prefix before them": [
-    "client/calls PATH_BYTES_MAX",
+    "io PATH_BYTES_MAX",
     "client/calls VIEW_BYTES_MAX",
   ],
   "namespaces with statistics": ["client/calls NAMESPACES_MAX"],

@@ -10,7 +10,7 @@ import {
   parseReport,
 } from "../../../../src/dashboard/node-and-cluster-reports.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
-import { ClusterReports } from "../../../../src/server/dashboard/cluster-report.ts";
+import { type ClusterReportPorts, ClusterReports } from "../../../../src/server/dashboard/cluster-report.ts";
 import { sampleWith } from "../../dashboard/samples.ts";
 
 const IDS = ["n1", "n2", "n3", "n4"] as MemberId[];
@@ -21,6 +21,7 @@ let nowMs: number;
 let hasSamples: boolean;
 let members: { readonly id: MemberId; liveness: string }[];
 let asked: { readonly to: MemberId; readonly message: ReportMessage }[];
+let ports: ClusterReportPorts;
 let reports: ClusterReports;
 
 const reportOf = (id: string, sinceMs: number) => ({
@@ -34,7 +35,7 @@ beforeEach(() => {
   hasSamples = true;
   members = IDS.map((id) => ({ id, liveness: id === "n4" ? "dead" : "alive" }));
   const status = { id: "n1", members, isSafe: true, change: { phase: "none" } } as unknown as NodeStatus;
-  reports = new ClusterReports({
+  ports = {
     status: () => status,
     view: {} as ClusterView,
     own: (sinceMs) => reportOf("n1", sinceMs),
@@ -44,7 +45,8 @@ beforeEach(() => {
       asked.push({ to, message });
       return true;
     },
-  });
+  };
+  reports = new ClusterReports(ports);
 });
 
 async function since(round: number): Promise<ClusterReport> {
@@ -169,6 +171,25 @@ describe("ClusterReports", () => {
     }
 
     expect(seen).toEqual([true, true, false]);
+  });
+
+  test("since returns a silent node's samples to a caller that has missed them", async () => {
+    const first = since(0);
+    answer();
+    await first;
+    for (let round = 0; round < 3; round++) {
+      nowMs += 1_000;
+      await since(0);
+    }
+
+    expect((await since(0)).silentNodes).toMatchObject([{ id: "n2", samples: [{ atMs: 10_000 }] }]);
+  });
+
+  test("since returns everything for a round from before a restart", async () => {
+    const { round } = await since(0);
+    reports = new ClusterReports(ports);
+
+    expect(await since(round)).toMatchObject({ isWhole: true, events: [] });
   });
 
   test("onPeerMessage answers askReport with this node's report", () => {

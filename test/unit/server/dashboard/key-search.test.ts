@@ -43,7 +43,7 @@ describe("KeySearch", () => {
     async (faults) => {
       const { search, asked } = searchOf(faults);
 
-      expect(await search.find("few:")).toEqual({ keys: FEW, hasMore: false });
+      expect(await search.find(["few:"])).toEqual({ keys: FEW, hasMore: false });
       expect(asked.filter((id) => id === "n2")).toEqual(faults.failing ?? []);
     },
   );
@@ -51,16 +51,20 @@ describe("KeySearch", () => {
   test("lists the keys and reports a problem when some slots have only one replica left", async () => {
     const { search } = searchOf({ dead: ["n1"], failing: ["n2"] });
 
-    expect(await search.find("few:")).toMatchObject({
+    expect(await search.find(["few:"])).toMatchObject({
       keys: FEW,
       problem: expect.stringContaining("too few"),
     });
   });
 
+  test("lists a key once when it is within two of the prefixes", async () => {
+    expect(await searchOf().search.find(["few:1", "none:", "few:"])).toEqual({ keys: FEW, hasMore: false });
+  });
+
   test("stops at 100 keys, and says that there are more", async () => {
     const { search, asked } = searchOf();
 
-    const { keys, ...rest } = await search.find("many:");
+    const { keys, ...rest } = await search.find(["many:"]);
 
     expect([keys.length, rest]).toEqual([100, { hasMore: true }]);
     expect(asked.length).toBeLessThan(10);
@@ -69,7 +73,7 @@ describe("KeySearch", () => {
   test("lists the reachable keys and reports a problem when some slots have no replica", async () => {
     const dead = ["n1", "n2", "n3"];
 
-    const { keys, problem } = await searchOf({ dead }).search.find("few:");
+    const { keys, problem } = await searchOf({ dead }).search.find(["few:"]);
 
     expect(keys).toEqual(
       FEW.filter((key) => ring.preferenceList(slotOfKey(key)).some((id) => !dead.includes(id))),
@@ -80,27 +84,27 @@ describe("KeySearch", () => {
   test("stops at its time limit, and says so", async () => {
     const { search, asked } = searchOf({ scanMs: 1_000 });
 
-    expect((await search.find("few:")).problem).toContain("time limit");
+    expect((await search.find(["few:"])).problem).toContain("time limit");
     expect(asked).toHaveLength(3);
   });
 
   test("refuses a third search until one of two has ended", async () => {
     const { search } = searchOf();
 
-    const reports = await Promise.all([1, 2, 3].map(() => search.find("many:")));
+    const reports = await Promise.all([1, 2, 3].map(() => search.find(["many:"])));
 
     expect(reports.map(({ problem }) => problem)).toEqual([
       undefined,
       undefined,
       expect.stringContaining("Too many"),
     ]);
-    expect((await search.find("many:")).problem).toBeUndefined();
+    expect((await search.find(["many:"])).problem).toBeUndefined();
   });
 
   test("lets the event loop run between scans", async () => {
     const { search, asked } = searchOf();
 
-    const report = search.find("few:");
+    const report = search.find(["few:"]);
     await new Promise(setImmediate);
     const askedBefore = asked.length;
     await report;

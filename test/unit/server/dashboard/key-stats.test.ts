@@ -62,6 +62,36 @@ test("KeySampler groups keys by prefix, and omits deleted keys", () => {
   });
 });
 
+test.each([
+  ["%ns/acme:user:1", ["%ns/acme:"]],
+  ["%ns/acme/v%/eu:1", ["%ns/acme:", "%ns/acme/v%/eu:"]],
+  ["app:%ns/a.b:1", ["app:", "app:%ns/a.b:"]],
+  ["\0db:02:%ns/acme:1", ["\0db:02:%ns/acme:"]],
+  ["\0db:02:user:1", ["\0db:02:user:"]],
+  ["%ns/no colon", ["%ns/"]],
+])("KeySampler counts %j under %j", (key, expected) => {
+  const { store, owned } = storeOf([[[key, 1]]]);
+
+  const { prefixes } = firstSample(owned, store);
+
+  expect(new Set(prefixes.map(({ prefix }) => prefix))).toEqual(new Set(expected));
+});
+
+test("KeySampler lists all of 500 namespaces, and ten of 500 other prefixes", () => {
+  const { store, owned } = storeOf(
+    Array.from({ length: 600 }, (_, id) =>
+      id < 500
+        ? ([
+            [`%ns/t${id}:a`, 1],
+            [`p${id}:a`, 2],
+          ] as const)
+        : [],
+    ),
+  );
+
+  expect(firstSample(owned, store).prefixes).toHaveLength(510);
+});
+
 test("KeySampler extrapolates from a sample when the store is large", () => {
   const slots = Array.from({ length: 20 }, (_, slot) =>
     Array.from({ length: 10_000 }, (_, index) => [`user:${slot}.${index}`, 10] as const),

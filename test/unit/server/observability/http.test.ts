@@ -366,7 +366,7 @@ describe("The dashboard", () => {
     copy: () => ({ state: "deleted" }),
     cluster: async (round) => JSON.stringify({ round }),
     key: async (key) => ({ key, slot: 1, replicas: ["n1"], outcome: "absent" }),
-    search: async (prefix) => ({ keys: [`${prefix}found`], hasMore: false }),
+    search: async (prefixes) => ({ keys: prefixes.map((prefix) => `${prefix}found`), hasMore: false }),
   };
   const pages = { browser: (request: PageRequest) => pageAnswer(request, sources) };
 
@@ -392,7 +392,7 @@ describe("The dashboard", () => {
     expect(JSON.parse(asked.body)).toMatchObject({ key: "<b>&ü", outcome: "absent" });
     expect((await ask(port, "/page/key")).status).toBe(400);
     expect((await ask(port, `/page/key?key=${"a".repeat(1_025)}`)).status).toBe(400);
-    expect((await ask(port, "/page/search?prefix=a%26")).body).toContain('["a&found"]');
+    expect((await ask(port, "/page/search?prefix=a%26")).body).toContain('["a&found","%ns/a&:found"]');
     expect((await ask(port, `/page/search?prefix=${"a".repeat(1_025)}`)).status).toBe(400);
     expect((await ask(port, "/page/other")).status).toBe(404);
   });
