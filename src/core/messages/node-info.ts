@@ -30,7 +30,10 @@ export interface AskReport {
   readonly sinceMs: number;
 }
 
-/** A node's report for the dashboard, in the format of `dashboard/node-and-cluster-reports.ts`. */
+/**
+ * A node's report for the dashboard, in the format of `dashboard/node-and-cluster-reports.ts`. From protocol 3
+ * on, also a question about a key or its answer (`server/dashboard/copy-queries.ts`).
+ */
 export interface Report {
   readonly kind: "report";
   /** The report as UTF-8 JSON. */

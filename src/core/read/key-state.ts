@@ -103,3 +103,11 @@ export function reasonOf({ state, since, until }: CopyState, nowMs: number): str
   const ago = since === undefined ? "" : ` ${formatSpan(nowMs - since)} ago`;
   return SENTENCES[state](ago, until === undefined ? "" : ` for another ${formatSpan(until - nowMs)}`);
 }
+
+/** Returns the state and times of another node's copy, without its tags; `undefined` if it is malformed. */
+export function copyStateFrom(raw: unknown): CopyState | undefined {
+  const { state, version, since, until } = Object(raw) as Readonly<Record<string, unknown>>;
+  const known = STATES.find((each) => each === state);
+  const numbers = Object.entries({ version, since, until }).filter(([, value]) => Number.isFinite(value));
+  return known && { state: known, ...Object.fromEntries(numbers) };
+}

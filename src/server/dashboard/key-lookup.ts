@@ -7,7 +7,7 @@ import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { ClientReply, GetReply, ScanReply } from "../../core/messages/replies.ts";
 import type { ClientRequest, ScanRequest } from "../../core/messages/requests.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
-import { type CopyState, copyStateOf } from "../../core/read/key-state.ts";
+import { type CopyState, copyStateOf, decisiveCopyOf, reasonOf } from "../../core/read/key-state.ts";
 import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/shared/entry-metadata.ts";
 import type { Input } from "../../core/state-machine.ts";
 import type { Store } from "../../core/store/store.ts";
@@ -45,6 +45,7 @@ export interface KeyLookupPorts {
   wallMs(): number;
   store(): Store | undefined;
   isLoading(key: string): boolean;
+  askCopy(member: MemberId, key: string): Promise<CopyState | undefined>;
 }
 
 /** Sends the dashboard's reads to this node's state machine, and matches the replies to them. */
@@ -57,7 +58,7 @@ export class KeyLookup {
     this.#ports = ports;
   }
 
-  /** Runs a quorum read of one key, and reports its value, metadata and replicas. */
+  /** Runs a quorum read of one key, and reports its state, value, metadata and replicas. */
   async find(key: string): Promise<KeyReport> {
     const { view, monoMs } = this.#ports;
     const slot = slotOfKey(key);
@@ -71,11 +72,15 @@ export class KeyLookup {
       want: "entry",
       notAfter,
     } as const;
+    const copies = Promise.all(place.replicas.map((member) => this.#ports.askCopy(member, key)));
     const found = await this.#call(view.self, request, (answer): Found => {
       if (answer.kind === "failed") return { outcome: "failed", reason: answer.message };
       return this.#reportOf(answer as GetReply);
     });
-    return { ...place, ...found };
+    const copy = decisiveCopyOf((await copies).filter((each) => each !== undefined));
+    // The replicas that answered may all be behind the read.
+    if (copy === undefined || (copy.version ?? 0) < (found.version ?? 0)) return { ...place, ...found };
+    return { ...place, ...found, state: `${copy.state}: ${reasonOf(copy, this.#ports.wallMs())}` };
   }
 
   /** Reports what this node's own copy of the key holds. */

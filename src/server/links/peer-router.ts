@@ -55,7 +55,7 @@ export class PeerRouter {
       else if (message.kind === "secrets") rotation.noteSecrets(from, message.fingerprints);
       else if (message.kind === "buildInfo") this.#builds.set(from, message.build);
       else if (message.kind === "memoryInfo") this.#ports.layout.noteMemory(from, message.bytes);
-      else if (isReport(message)) dashboard.reports.onPeerMessage(from, message);
+      else if (isReport(message)) dashboard.onPeerMessage(from, message);
       else driver.feed(input);
       return;
     }

@@ -143,6 +143,35 @@ describe.runIf(hasBrowser)("The dashboard of four nodes", () => {
     expect(await eventsOf(hidden)).toContain(`${id} is dead`);
   });
 
+  test("explains stale, empty and deleted keys of which its own node has no copy", async () => {
+    const { cluster, members } = await startFour();
+    const cache = await cluster.connect(PATIENT);
+    const { id, address } = members[0]!;
+    const keys = range(200).map((each) => `key:${each}`);
+    const [stale = "", empty = "", deleted = ""] = keys.filter(
+      (key) => !cache.locate(key).replicas.includes(id),
+    );
+    await cache.set(stale, "old", { ttl: 1, staleFor: "1h" });
+    await cache.getOrSet(empty, () => undefined, { emptyFor: "1h" });
+    await cache.set(deleted, 1);
+    await cache.delete(deleted);
+    const { page } = await open(address);
+
+    for (const [key, expected] of [
+      [stale, /stale: its TTL ended .* Only getOrSet still returns the value.*old/s],
+      [empty, /empty: a loader found nothing .* remembers that for another/],
+      [deleted, /deleted: a client deleted it/],
+    ] as const) {
+      // A lookup times out on a busy machine.
+      await vi.waitFor(async () => {
+        await lookUp(page, key);
+        await shows(page, "#found dd", key);
+        expect(await text(page, "#found")).toMatch(expected);
+      }, PATIENT);
+      expect(await text(page, "#found")).not.toMatch(/time left|none/);
+    }
+  });
+
   test("lists a death once when a node that saw it restarts", async () => {
     const { cluster, members } = await startFour();
     const [own, gone, restarted] = [members[0]!, members[1]!.id, members[2]!.id];
