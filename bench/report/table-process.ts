@@ -3,6 +3,7 @@
 
 import { fileURLToPath } from "node:url";
 import { serveParent, startChild } from "../../src/benchmarks/child.ts";
+import { sendSignal } from "../../src/io/os/os-process.ts";
 import type { Method } from "./method.ts";
 import type { Table, TableName } from "./table.ts";
 
@@ -41,7 +42,7 @@ export async function measureInProcess(name: TableName, method: Method): Promise
     killSignal: "SIGKILL",
     stdio: ["ignore", "pipe", "inherit", "ipc"],
   });
-  child.process.once("exit", () => killGroup(child.process.pid!)); // it has run, so it has a pid
+  child.process.once("exit", () => sendSignal(-child.process.pid!, "SIGKILL")); // it has run, so it has a pid
   const watchdog = setTimeout(() => child.stop(), SILENCE_MS_MAX);
   child.process.stdout?.on("data", (text: Buffer) => {
     watchdog.refresh();
@@ -59,16 +60,8 @@ async function measure(name: TableName, method: Method): Promise<Outcome> {
   return { table: await (await MODULES[name]()).measure(method), isComplete: !process.exitCode };
 }
 
-function killGroup(leader: number): void {
-  try {
-    process.kill(-leader, "SIGKILL");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
-  }
-}
-
 if (process.argv[1] === FILE) {
   // Ctrl-C reaches only the parent's group.
-  process.once("disconnect", () => killGroup(process.pid));
+  process.once("disconnect", () => sendSignal(-process.pid, "SIGKILL"));
   serveParent({ measure });
 }

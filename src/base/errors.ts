@@ -86,6 +86,12 @@ export function invalidOption(option: string, expected: string, received: unknow
   return new CacheError("ERR_INVALID_OPTION", message, { details: { option } });
 }
 
+/** Returns the value. @throws {CacheError} ERR_INVALID_OPTION unless it is an integer in the range */
+export function checkInteger(name: string, value: number, min: number, max: number): number {
+  if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
+  throw invalidOption(name, `an integer from ${min} to ${max}`, value);
+}
+
 /** Formats a value for a message: short and on one line. Never throws. */
 function show(value: unknown): string {
   if (typeof value === "string") {

@@ -1,7 +1,7 @@
 // The options of a node's core, with their defaults. `resolveNodeCoreOptions` is the only place that checks
 // them.
 
-import { invalidOption } from "../base/errors.ts";
+import { checkInteger, invalidOption } from "../base/errors.ts";
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
 import { interned } from "../base/text/string-interning.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messages/values.ts";
@@ -217,12 +217,6 @@ function resolveMembership(input: Partial<MembershipOptions>): MembershipOptions
   const { deadGraceMs = MEMBERSHIP_DEFAULTS.deadGraceMs } = input;
   const leaseMs = Math.min(MEMBERSHIP_DEFAULTS.leaseMs, Math.ceil(deadGraceMs / 2));
   return Object.freeze({ ...MEMBERSHIP_DEFAULTS, leaseMs, ...input });
-}
-
-function checkInteger(name: string, value: number, min: number, max: number): void {
-  if (!Number.isSafeInteger(value) || value < min || value > max) {
-    throw invalidOption(name, `an integer from ${min} to ${max}`, value);
-  }
 }
 
 function checkOneOf(name: string, value: string, allowed: readonly string[]): void {

@@ -2,7 +2,7 @@
 // `ringhold` command also reads. An option wins over a variable, and an empty variable counts as unset.
 
 import { CacheError, invalidOption } from "../base/errors.ts";
-import { isRecord } from "../base/is-record.ts";
+import { defined, isRecord } from "../base/is-record.ts";
 import { NODE_OPTIONS, optionsWhere, variableOf } from "../base/node-option-table.ts";
 import { parseDurationSetting } from "../base/text/units.ts";
 import type { CacheOptions } from "../client/calls/options.ts";
@@ -186,8 +186,4 @@ function clientTls(variable: Variables): TlsOptions | undefined {
 
 function conflict(option: string, message: string): CacheError {
   return new CacheError("ERR_INVALID_OPTION", message, { details: { option } });
-}
-
-function defined<T extends object>(options: T): T {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as T;
 }

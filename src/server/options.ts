@@ -12,7 +12,7 @@ import {
   SEEDS_MAX,
 } from "../base/connection/address.ts";
 import { parseJoinUrl } from "../base/connection/cluster-url.ts";
-import { CacheError, invalidOption } from "../base/errors.ts";
+import { CacheError, checkInteger, invalidOption } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
 import { isRecord } from "../base/is-record.ts";
 import { NODE_OPTIONS } from "../base/node-option-table.ts";
@@ -275,7 +275,7 @@ export function resolveNodeOptions(
   const valueBytesMax = bytes("valueBytesMax", input.valueBytesMax ?? valueBytesFallback, 1, VALUE_BYTES_MAX);
   const seeds = resolveSeeds(input.join ?? []);
   const bootstrap = checkType("bootstrap", input.bootstrap ?? seeds.length === 0, "boolean", "true or false");
-  const connectionsMax = integer("connectionsMax", input.connectionsMax ?? 10_000, 16, 65_536);
+  const connectionsMax = checkInteger("connectionsMax", input.connectionsMax ?? 10_000, 16, 65_536);
   const perAddress = input.connectionsPerAddressMax ?? Math.ceil(connectionsMax / 2);
   // Validate the state machine's options now, with a placeholder address: the port is not bound yet.
   const core = resolveNodeCoreOptions({
@@ -326,7 +326,7 @@ export function resolveNodeOptions(
     probationMs: duration("probation", input.probation ?? (isSingleName(seeds) ? PROBATION_MS_DEFAULT : 0)),
     readyTimeoutMs: duration("readyTimeout", input.readyTimeout ?? READY_TIMEOUT_MS_DEFAULT),
     connectionsMax,
-    connectionsPerAddressMax: integer("connectionsPerAddressMax", perAddress, 1, connectionsMax),
+    connectionsPerAddressMax: checkInteger("connectionsPerAddressMax", perAddress, 1, connectionsMax),
     logLevel: resolveLogLevel(input.logLevel ?? "silent"),
     logger: resolveLogger(input.logger),
     onEvent:
@@ -448,13 +448,6 @@ function resolveSeeds(join: string | readonly string[]): readonly string[] {
   );
   if (seeds.size > SEEDS_MAX) throw invalidOption("join", `at most ${SEEDS_MAX} addresses`, seeds.size);
   return [...seeds];
-}
-
-function integer(name: string, value: number, min: number, max: number): number {
-  if (!Number.isSafeInteger(value) || value < min || value > max) {
-    throw invalidOption(name, `an integer from ${min} to ${max}`, value);
-  }
-  return value;
 }
 
 function bytes(name: string, value: number | string, min: number, max: number): number {

@@ -40,10 +40,3 @@ export interface WriteOptions extends ConnectionOptions {
 export interface ReadOptions extends ConnectionOptions {
   readonly read?: ReadMode;
 }
-
-/** Drops the `undefined` properties: the public API's option types expect absent properties instead. */
-export function withoutUndefined<T extends object>(options: T): { [K in keyof T]: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
-    [K in keyof T]: Exclude<T[K], undefined>;
-  };
-}

@@ -1,6 +1,8 @@
 // The commands that read and write keys: get, set (in set.ts), del, incr, ttl, touch, has, keys, size, clear,
 // invalidate, locate and explain (in explain.ts). A command that finds its key absent exits with code 1.
+
 import { type Command, Option } from "commander";
+import { defined } from "../../base/is-record.ts";
 import { wallMs } from "../../io/time/clock.ts";
 import { type ConnectionOptions, withCache, withConnectionOptions } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
@@ -14,7 +16,6 @@ import {
   type ReadOptions,
   type WriteOptions,
   withNamespace,
-  withoutUndefined,
   withReadMode,
   withWriteMode,
 } from "./client-command.ts";
@@ -64,7 +65,7 @@ export function keyCommands(): Command[] {
 /** Prints the key's value. The JSON output includes the entry's version, for `set --if-version`. */
 function get(key: string, options: ReadOptions): Promise<void> {
   return withCache(options, async (cache) => {
-    const entry = await cache.getEntry(key, withoutUndefined({ read: options.read }));
+    const entry = await cache.getEntry(key, defined({ read: options.read }));
     if (options.json) printJson({ key, found: entry !== undefined, ...entry });
     else if (entry !== undefined) writeValue(entry.value);
     else printMessage("(nil)");
@@ -74,7 +75,7 @@ function get(key: string, options: ReadOptions): Promise<void> {
 
 function del(keys: string[], options: WriteOptions): Promise<void> {
   return withCache(options, async (cache) => {
-    const deleted = await cache.deleteMany(keys, withoutUndefined({ write: options.write }));
+    const deleted = await cache.deleteMany(keys, defined({ write: options.write }));
     printResult(options, { keys, deleted }, String(deleted));
   });
 }
@@ -82,14 +83,14 @@ function del(keys: string[], options: WriteOptions): Promise<void> {
 function increment(key: string, options: WriteOptions & { by: number; ttl?: number }): Promise<void> {
   return withCache(options, async (cache) => {
     const { by, ttl, write } = options;
-    const value = await cache.increment(key, by, withoutUndefined({ ttl, write }));
+    const value = await cache.increment(key, by, defined({ ttl, write }));
     printResult(options, { key, value }, String(value));
   });
 }
 
 function printTtl(key: string, options: ReadOptions): Promise<void> {
   return withCache(options, async (cache) => {
-    const entry = await cache.getEntry(key, withoutUndefined({ read: options.read }));
+    const entry = await cache.getEntry(key, defined({ read: options.read }));
     const isFound = entry !== undefined;
     const ttlMs = entry?.expiresAt === undefined ? null : Math.max(0, entry.expiresAt - wallMs());
     if (options.json) printJson({ key, found: isFound, ...(isFound ? { ttlMs } : {}) });
@@ -101,13 +102,13 @@ function printTtl(key: string, options: ReadOptions): Promise<void> {
 
 function touch(key: string, ttl: number, options: WriteOptions): Promise<void> {
   return withCache(options, async (cache) =>
-    reportFound(key, await cache.touch(key, ttl, withoutUndefined({ write: options.write })), options),
+    reportFound(key, await cache.touch(key, ttl, defined({ write: options.write })), options),
   );
 }
 
 function has(key: string, options: ReadOptions): Promise<void> {
   return withCache(options, async (cache) =>
-    reportFound(key, await cache.has(key, withoutUndefined({ read: options.read })), options),
+    reportFound(key, await cache.has(key, defined({ read: options.read })), options),
   );
 }
 
@@ -120,7 +121,7 @@ function reportFound(key: string, isFound: boolean, options: ConnectionOptions):
 function listKeys(options: ConnectionOptions & { prefix?: string; limit?: number }): Promise<void> {
   return withCache(options, async (cache) => {
     let left = options.limit ?? Number.POSITIVE_INFINITY;
-    for await (const key of cache.keys(withoutUndefined({ prefix: options.prefix }))) {
+    for await (const key of cache.keys(defined({ prefix: options.prefix }))) {
       if (options.json) printJson(key);
       else printKey(key);
       if (--left <= 0) break;
@@ -167,7 +168,7 @@ function clear(options: ClearOptions): Promise<void> {
   const { prefix } = options;
   return withCache(options, async (cache) => {
     await (prefix === undefined ? cache : cache.view(prefix)).clear();
-    printResult(options, withoutUndefined({ cleared: true, prefix }), "OK");
+    printResult(options, defined({ cleared: true, prefix }), "OK");
   });
 }
 

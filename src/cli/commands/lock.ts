@@ -2,6 +2,7 @@
 // machine starts and only one should run. The lock is held until the command's whole process group has ended.
 
 import type { Command } from "commander";
+import { defined } from "../../base/is-record.ts";
 import type { Lock } from "../../index.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
@@ -10,7 +11,7 @@ import { lifetime, option, timeout, withOptions } from "../options.ts";
 import { printMessage } from "../output/output.ts";
 import type { ProcessGroup } from "../process/process-group.ts";
 import { exitCodeOfSignal, FATAL_SIGNALS, onSignals, untilInterrupted } from "../process/signals.ts";
-import { changingCommand, withoutUndefined } from "./client-command.ts";
+import { changingCommand } from "./client-command.ts";
 
 interface LockCommandOptions extends ConnectionOptions {
   readonly wait?: number;
@@ -65,7 +66,7 @@ async function runLocked(
   let group: ProcessGroup | undefined;
   const run = (stop: AbortSignal): Promise<void> =>
     withCache(options, async (cache) => {
-      await using lock = await cache.lock(name, { ...withoutUndefined({ wait, lease }), signal: stop });
+      await using lock = await cache.lock(name, { ...defined({ wait, lease }), signal: stop });
       stop.throwIfAborted();
       const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
       // Install the handlers before starting the child, or an early Ctrl-Z would pause only this process.

@@ -4,13 +4,14 @@
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
+import { defined } from "../../base/is-record.ts";
 import { decodeText } from "../../io/os/text-file.ts";
 import { withCache } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import { integer, lifetime, option, withOptions } from "../options.ts";
 import { printJson, printLine, printMessage } from "../output/output.ts";
 import { parseJson, parseNumber } from "../parse-value.ts";
-import { changingCommand, type WriteOptions, withoutUndefined, withWriteMode } from "./client-command.ts";
+import { changingCommand, type WriteOptions, withWriteMode } from "./client-command.ts";
 
 interface SetOptions extends WriteOptions {
   readonly ttl?: number;
@@ -48,7 +49,7 @@ async function set(key: string, text: string, options: SetOptions): Promise<void
     const isStored = await cache.set(
       key,
       value,
-      withoutUndefined({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
+      defined({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
     );
     if (options.json) printJson({ key, stored: isStored });
     else if (isStored) printLine("OK");

@@ -5,7 +5,7 @@ import { types } from "node:util";
 import { SEEDS_MAX } from "../../base/connection/address.ts";
 import { type ClusterUrl, parseClusterUrl } from "../../base/connection/cluster-url.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
-import { isRecord } from "../../base/is-record.ts";
+import { defined, isRecord } from "../../base/is-record.ts";
 import { shortenName } from "../../base/text/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../../base/text/units.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
@@ -325,9 +325,4 @@ function oneOf<T extends string>(name: string, value: unknown, allowed: readonly
 function unknownOption(name: string): CacheError {
   const details = { option: name.slice(0, 100) };
   return new CacheError("ERR_INVALID_OPTION", unknownOptionText(name, OPTION_NAMES), { details });
-}
-
-/** Drops the options whose value is `undefined`, so that they count as not given. */
-function defined(options: Record<string, unknown>): Record<string, unknown> {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }

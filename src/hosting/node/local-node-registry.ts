@@ -7,7 +7,12 @@
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { identifyProcess, type ProcessIdentity, processState } from "../../io/os/os-process.ts";
+import {
+  identifyProcess,
+  type ProcessIdentity,
+  processState,
+  unlessMissing,
+} from "../../io/os/os-process.ts";
 import { rendezvousFolder } from "../channel/shared-temp-folder.ts";
 
 interface Sibling extends ProcessIdentity {
@@ -35,21 +40,21 @@ export class LocalNodeRegistry {
   }
 
   #live(): readonly Sibling[] {
-    const files = attempt(() => {
+    const files = unlessMissing(() => {
       const folder = rendezvousFolder(this.#topic);
       return readdirSync(folder).map((name) => join(folder, name));
     });
-    return (files ?? []).flatMap((file) => attempt(() => liveSiblingIn(file)) ?? []);
+    return (files ?? []).flatMap((file) => unlessMissing(() => liveSiblingIn(file)) ?? []);
   }
 
   /** Registers a node of this process that has joined a cluster. Returns a function that unregisters it. */
   add(address: string, isShared: boolean): () => void {
-    const file = attempt(() => {
+    const file = unlessMissing(() => {
       const path = join(rendezvousFolder(this.#topic), encodeURIComponent(address));
       writeFileSync(path, JSON.stringify({ ...identifyProcess(process.pid), address, isShared }));
       return path;
     });
-    return () => attempt(() => file !== undefined && rmSync(file));
+    return () => unlessMissing(() => file !== undefined && rmSync(file));
   }
 }
 
@@ -58,13 +63,4 @@ function liveSiblingIn(file: string): Sibling | undefined {
   if (processState(sibling) !== "gone") return sibling;
   rmSync(file);
   return undefined;
-}
-
-/** Runs `action`; returns `undefined` if it throws. Other processes may change registry files at any time. */
-function attempt<T>(action: () => T): T | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
-  }
 }
