@@ -1,5 +1,5 @@
-// The calls that fill and verify a cluster. They are not what a benchmark measures, so on a busy machine or on
-// servers that have just started, their failures must not end it. Measured calls are never retried.
+// The calls that fill and verify a cluster. They are not what a benchmark measures, so on a busy machine or
+// on servers that have just started, their failures must not end it. Measured calls are never retried.
 
 import { sleep } from "../../io/time/real-timers.ts";
 import type { LoadTarget } from "./client-interface.ts";
