@@ -32,7 +32,7 @@ import type { OutputBufferLimit } from "../flow-control/output-buffer-limit.ts";
 import type { Writer } from "../flow-control/partial-frame-limit.ts";
 import type { ReadBarrier } from "../flow-control/read-barrier.ts";
 import { watchTransfers } from "../flow-control/transfer-progress.ts";
-import { TAG_BYTES } from "../security/cipher-state.ts";
+import { freeCipherOutput, TAG_BYTES } from "../security/cipher-state.ts";
 import type { Ciphers } from "../security/noise-handshake.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../time/real-timers.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
@@ -332,7 +332,8 @@ export class WebSocketLink implements Link, Writer {
     socket.write(frameHeader(length, isDialler));
     const last = parts.pop()!; // there is at least one
     for (const part of parts) socket.write(part);
-    socket.write(last, () => {
+    socket.write(last, (error) => {
+      if (ciphers !== undefined && !error) for (const part of parts) freeCipherOutput(part);
       releaseFrame(frame);
       this.#handlers?.onLargeWritten?.(batch);
       this.#onSent();
