@@ -154,7 +154,7 @@ export class Cache<V = unknown> {
     this.#shared = view?.shared ?? {
       source: new ReadThrough(this.#context, bulk),
       bulk,
-      locks: new Locks(driver),
+      locks: new Locks(driver, this.#context.order),
       transactions: new PerKeyWaitQueues(),
     };
     this.#reads = new SingleReads(this.#context);
@@ -445,7 +445,7 @@ export class Cache<V = unknown> {
     const given = checkOptions<LockOptions>(options, OPTION_NAMES.lock);
     const plan = { ...resolveLock(given), name, key: this.#lockKey(name), as: "", signal: given.signal };
     if (this.#driver.isClosed) await this.#context.rejectClosed("no");
-    return this.#shared.locks.take({ ...plan, timeoutMs: this.#context.timeoutOf(given) });
+    return this.#shared.locks.take({ ...plan, ...this.#context.orderLimits(given) });
   }
 
   /**
@@ -464,7 +464,7 @@ export class Cache<V = unknown> {
       name,
       key: this.#lockKey(name),
       as: resolveCandidate(given.as),
-      timeoutMs: this.#driver.options.timeoutMs,
+      ...this.#context.orderLimits({}),
     };
     const { locks } = this.#shared;
     const take = (signal: AbortSignal | undefined) => locks.take({ ...plan, signal });
@@ -667,7 +667,8 @@ export class Cache<V = unknown> {
     const key = this.#context.fullKey(channel);
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     const { format, bytes: payload } = encodeValue(message, this.#driver.core.view.valueBytesMax);
-    await this.#driver.call({ kind: "post", key, format, payload }, this.#context.limits(given));
+    const request = { kind: "post", key, format, payload } as const;
+    await this.#context.order.call({ kind: "unordered", request }, this.#context.orderLimits(given));
   }
 
   /**

@@ -83,7 +83,8 @@ export class CallContext {
 
   /** The limits of a call whose requests wait for their turn. */
   orderLimits(given: CallOptions): OrderLimits {
-    return { timeoutMs: this.timeoutOf(given), signal: given.signal };
+    const hasDefaultTimeout = given.timeout === undefined && !this.driver.options.isTimeoutGiven;
+    return { timeoutMs: this.timeoutOf(given), hasDefaultTimeout, signal: given.signal };
   }
 
   timeoutOf({ timeout }: CallOptions): number {

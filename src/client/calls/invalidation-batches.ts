@@ -10,6 +10,7 @@ const EARLIER_MS_MAX = 20;
 interface Batch {
   readonly tags: Set<string>;
   readonly deadlineMs: number;
+  readonly limits: CallLimits;
   readonly ended: Promise<void>;
 }
 
@@ -27,7 +28,10 @@ export async function invalidateTags(
 function join(driver: ClientDriver, tags: readonly string[], limits: CallLimits): Promise<void> {
   const open = openBatches.get(driver);
   const earlierMs = limits.deadlineMs - (open?.deadlineMs ?? 0);
-  const fits = open !== undefined && open.tags.size + tags.length <= RULES_MAX;
+  const fits =
+    open !== undefined &&
+    open.limits.isPatient === limits.isPatient &&
+    open.tags.size + tags.length <= RULES_MAX;
   const batch = fits && earlierMs >= 0 && earlierMs <= EARLIER_MS_MAX ? open : begin(driver, limits);
   for (const tag of tags) batch.tags.add(tag);
   return batch.ended;
@@ -39,7 +43,7 @@ function begin(driver: ClientDriver, limits: CallLimits): Batch {
     if (openBatches.get(driver)?.tags === tags) openBatches.delete(driver);
     return invalidate(driver, { tags: [...tags], prefixes: [] }, limits);
   });
-  const batch = { tags, deadlineMs: limits.deadlineMs, ended };
+  const batch = { tags, deadlineMs: limits.deadlineMs, limits, ended };
   openBatches.set(driver, batch);
   return batch;
 }

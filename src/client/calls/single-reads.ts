@@ -119,7 +119,7 @@ export class SingleReads {
         ? { kind: "get", key: name, get, select: undefined }
         : { kind: "get", key: name, get: { ...get, want: "value" }, select: want };
     const { order } = this.#context;
-    if (given.signal === undefined) order.start(step, this.#context.timeoutOf(given), waiter);
+    if (given.signal === undefined) order.start(step, this.#context.orderLimits(given), waiter);
     else order.call(step, this.#context.orderLimits(given)).then((got) => waiter.settle(got), reject);
   }
 

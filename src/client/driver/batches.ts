@@ -3,7 +3,6 @@
 // Requests leave the process at the end of the event loop's turn. So a read whose turn has used up much of
 // its timeout gets the whole of it again.
 
-import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/time/clock.ts";
 import { queueMicrotask, setImmediate } from "../../io/time/real-timers.ts";
 import type { ClientInput, GetOptions } from "../core/contract/state-machine-types.ts";
@@ -24,12 +23,17 @@ interface StartedBatch {
   readonly timeoutMs: number;
 }
 
-/** Consecutive reads that are passed to the client's state machine as one batch. */
-interface ReadBatch {
-  readonly get: GetOptions;
+interface ReadLimits {
   readonly timeoutMs: number;
+  readonly isPatient: boolean | undefined;
+}
+
+/** Consecutive reads that are passed to the client's state machine as one batch. */
+interface ReadBatch extends ReadLimits {
+  readonly get: GetOptions;
+  /** The call ID of the first key. */
+  readonly callId: number;
   readonly keys: string[];
-  readonly waiters: Waiter[];
 }
 
 export type ClientGets = Extract<ClientInput, { kind: "gets" }>;
@@ -52,18 +56,28 @@ export class Batches {
     this.#calls = ports.calls;
   }
 
-  /** Adds a read to the open batch. A batch that is full or has other options is sent and replaced first. */
-  addRead(key: string, get: GetOptions, timeoutMs: number, waiter: Waiter): void {
+  /**
+   * Adds a read to the open batch, and returns its call ID. A batch that is full or has other options is sent
+   * and replaced first.
+   */
+  addRead(key: string, get: GetOptions, { timeoutMs, isPatient }: ReadLimits, waiter: Waiter): number {
     const last = this.#readBatch;
-    const isAlike = last !== undefined && last.timeoutMs === timeoutMs && isSameRead(last.get, get);
-    if (isAlike && last.keys.length < GROUP_READS_MAX) {
+    const isAlike =
+      last?.timeoutMs === timeoutMs && last.isPatient === isPatient && isSameRead(last.get, get);
+    if (
+      isAlike &&
+      last.keys.length < GROUP_READS_MAX &&
+      last.callId + last.keys.length === this.#calls.nextId
+    ) {
       last.keys.push(key);
-      last.waiters.push(waiter);
-      return;
+      return this.#calls.enter(waiter);
     }
-    this.flush();
-    this.#readBatch = { get, timeoutMs, keys: [key], waiters: [waiter] };
+    // Sending a batch can start reads, which open another.
+    while (this.#readBatch !== undefined) this.flush();
+    const callId = this.#calls.enter(waiter);
+    this.#readBatch = { get, timeoutMs, isPatient, callId, keys: [key] };
     queueMicrotask(this.flush);
+    return callId;
   }
 
   readonly flush = (): void => {
@@ -71,9 +85,9 @@ export class Batches {
     if (batch === undefined) return;
     this.#readBatch = undefined;
     const now = readNow();
-    const { get, timeoutMs, keys, waiters } = batch;
+    const { get, timeoutMs, isPatient, callId, keys } = batch;
     const deadlineMs = now.monoMs + timeoutMs;
-    const callId = this.enterGets({ keys, get, deadlineMs, priority: "single" }, waiters, now);
+    this.#runner.feed({ kind: "gets", callId, keys, get, deadlineMs, priority: "single", isPatient }, now);
     const started = {
       callId,
       count: keys.length,
@@ -115,10 +129,10 @@ export class Batches {
   }
 
   /** Starts one read per key now, each with its own result callback. Returns the first of their call IDs. */
-  enterGets(gets: Omit<ClientGets, "kind" | "callId">, waiters: readonly Waiter[], now?: Now): number {
+  enterGets(gets: Omit<ClientGets, "kind" | "callId">, waiters: readonly Waiter[]): number {
     const callId = this.#calls.nextId;
     for (const waiter of waiters) this.#calls.enter(waiter);
-    this.#runner.feed({ kind: "gets", callId, ...gets }, now);
+    this.#runner.feed({ kind: "gets", callId, ...gets });
     return callId;
   }
 }

@@ -12,7 +12,7 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import { storesLongHeader } from "../../core/shared/entry-metadata.ts";
 import type { Now } from "../../core/state-machine.ts";
 import { dialLink } from "../../io/links/link-dial.ts";
-import { allowManyListeners } from "../../io/time/abort-signals.ts";
+import { listenForAbort } from "../../io/time/abort-signals.ts";
 import { fastMonotonicMs, readNow, wallMs } from "../../io/time/clock.ts";
 import { TickScheduler } from "../../io/time/tick-scheduler.ts";
 import { ClientCore } from "../core/client-core.ts";
@@ -151,30 +151,36 @@ export class ClientDriver {
       });
     }
     if (signal.aborted) return Promise.reject(signal.reason);
-    let onAbort = (): void => {};
+    let stopListening: (() => void) | undefined;
     const result = new Promise<CallReply>((resolve, reject) => {
       const callId = this.start(request, limits.deadlineMs, new SingleWaiter(resolve, reject, limits));
-      onAbort = () => {
+      stopListening = listenForAbort(signal, () => {
         this.cancel([callId]);
         reject(signal.reason);
-      };
-      allowManyListeners(signal).addEventListener("abort", onAbort, { once: true });
+      });
     });
-    return result.finally(() => signal.removeEventListener("abort", onAbort));
+    return result.finally(stopListening);
   }
 
   /**
    * Adds a read to the current batch. The batch is sent when the calling code returns or awaits, or before
    * any other call starts. The read's timeout starts then, so that long synchronous code does not use it up.
+   * Returns the call ID, for {@link ClientDriver.extend}; 0 if the read has ended.
    */
-  batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
-    if (this.isClosed) {
-      this.start({ kind: "get", key, ...get }, this.nowMs() + timeoutMs, caller);
-      return;
-    }
+  batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): number {
+    if (this.isClosed) return this.start({ kind: "get", key, ...get }, this.nowMs() + timeoutMs, caller);
     const own = this.readOwnReplica(key, get);
-    if (own !== undefined) caller.settle(own);
-    else this.#batches.addRead(key, get, timeoutMs, this.#near?.reading(key, get, caller) ?? caller);
+    const limits = { timeoutMs, isPatient: caller.isPatient };
+    if (own === undefined)
+      return this.#batches.addRead(key, get, limits, this.#near?.reading(key, get, caller) ?? caller);
+    caller.settle(own);
+    return 0;
+  }
+
+  /** Sends the requests of this turn now. */
+  flush(): void {
+    this.#batches.flush();
+    this.#connections.flush();
   }
 
   /** With `readFrom: "nearest"`, reads the key from the node in this process; `undefined` if it cannot. */

@@ -19,6 +19,8 @@ export interface Waiter {
   settle(result: CallResult, address?: string): void;
   /** Called instead of `settle` when the call is cancelled. */
   cancelled?(): void;
+  /** Called when a burst starts a call that it has held back. */
+  launched?(): void;
 }
 
 /** How a call is scheduled. */

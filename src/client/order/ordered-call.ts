@@ -6,13 +6,19 @@ import { type Step, subjectOf } from "../core/order/step.ts";
 import type { CallLimits } from "../driver/client-driver.ts";
 import type { CallResult, Waiter } from "../driver/waiters.ts";
 
-/** The time that a call has. The calls of one bulk call share this object, whose deadline moves. */
+/** The time that a call has. The calls of a set share this object, whose deadline moves. */
 export interface TimeLimit {
   /** When the call was made. */
   readonly startMs: number;
   readonly deadlineMs: number;
-  /** Whether the timeout is the default one, which does not run while a bulk call that it waits for moves. */
-  readonly isIdleTimeout: boolean;
+}
+
+/** The bulk call or burst that a call belongs to (`paced-calls.ts`). */
+export interface CallSet extends TimeLimit {
+  /** The deadline of its requests in flight, which follows `deadlineMs` in steps. */
+  readonly announcedMs: number;
+  /** @param result `undefined` for a cancelled call. */
+  ended(call: OrderedCall, result: CallResult | undefined): void;
 }
 
 /** Makes the requests of a call that needs several. The call keeps its turn until the promise settles. */
@@ -40,6 +46,13 @@ export class OrderedCall implements Waiter {
   phase: Phase = "waiting";
   /** Whether the caller has its result, or has cancelled the call. */
   isSettled = false;
+  /** Whether the user has set no timeout. It then does not run while the calls ahead of this one move. */
+  hasDefaultTimeout = false;
+  set: CallSet | undefined;
+  /** Whether it was made while a burst held calls back, which may fill the queues for a while. */
+  isBesideBurst = false;
+  /** Whether its set holds it back, or has done so. */
+  pacing: "none" | "held" | "launched" = "none";
   /** Whether it is a removal that timed out behind a write which may yet store a value. */
   mayBeOvertaken = false;
   /** When a removal got its turn. It is to remove what was stored until then. */
@@ -48,7 +61,7 @@ export class OrderedCall implements Waiter {
   mustRunAlone = false;
   /** Whether its entry has been cleared of what a failed removal left. */
   isRepaired = false;
-  /** The ID of its last request; 0 if it has none, or that is in a batch of reads. */
+  /** The ID of its last request; 0 if it has none. */
   callId = 0;
   /** Whether an earlier call has used up some of its timeout. */
   hasWaited = false;
@@ -69,11 +82,11 @@ export class OrderedCall implements Waiter {
   }
 
   get priority(): Priority | undefined {
-    return this.caller.priority;
+    return this.pacing === "none" ? this.caller.priority : "bulk";
   }
 
   get isPatient(): boolean | undefined {
-    return this.caller.isPatient;
+    return this.pacing === "none" && !this.isBesideBurst ? this.caller.isPatient : this.hasDefaultTimeout;
   }
 
   get isWrite(): boolean {

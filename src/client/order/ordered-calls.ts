@@ -14,7 +14,7 @@
 
 import { CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { allowManyListeners } from "../../io/time/abort-signals.ts";
+import { listenForAbort } from "../../io/time/abort-signals.ts";
 import { nextTurn, sleep } from "../../io/time/real-timers.ts";
 import type { CallReply } from "../core/contract/state-machine-types.ts";
 import { CallOrder, dependsOnEntry, type EntryTags, type Subject } from "../core/order/call-order.ts";
@@ -24,9 +24,11 @@ import { tooManyCalls } from "../core/requests/queued-calls.ts";
 import { amended, closedError, withApplied } from "../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
 import { type CallResult, type Scheduling, SingleWaiter, type Waiter } from "../driver/waiters.ts";
+import { Bursts } from "./bursts.ts";
 import { type Group, groupBehind } from "./call-group.ts";
 import { checkOf, entryIn, releaseLease } from "./entry-check.ts";
-import { OrderedCall, type Task, type TimeLimit } from "./ordered-call.ts";
+import { OrderedCall, type Task } from "./ordered-call.ts";
+import { Pacer, type PacingLimits } from "./paced-calls.ts";
 import {
   CLOCK_ERROR_MS,
   isTransient,
@@ -37,17 +39,21 @@ import {
 import { RequestSender } from "./request-sender.ts";
 import { WaitingCalls } from "./waiting-calls.ts";
 
-/** The most calls that wait for earlier ones. Further calls fail with ERR_OVERLOADED. */
+/** The most calls that wait for earlier ones, or in a burst. Further calls fail with ERR_OVERLOADED. */
 const WAITING_MAX = 1_000_000;
 
 export interface OrderLimits extends Scheduling {
   readonly timeoutMs: number;
+  /** Whether the user has set no timeout, so that the call may join a burst. @default false */
+  readonly hasDefaultTimeout?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 export class OrderedCalls {
   /** Called when a call that may change entries is made. */
   onWrite: ((subject: Subject) => void) | undefined;
+  readonly pacer: Pacer;
+  readonly #bursts: Bursts;
   readonly #driver: ClientDriver;
   readonly #order = new CallOrder<OrderedCall>();
   readonly #waiting: WaitingCalls;
@@ -59,21 +65,36 @@ export class OrderedCalls {
     this.#driver = driver;
     this.#repeater = new RemovalRepeater(driver, scanKeys);
     this.#waiting = new WaitingCalls({
-      idleTimeoutMs: driver.options.isTimeoutGiven ? undefined : driver.options.timeoutMs,
       nowMs: () => driver.nowMs(),
       expire: (call) => this.#expire(call),
     });
     this.#sender = new RequestSender(driver, this.#waiting);
+    this.pacer = new Pacer({
+      driver,
+      launch: (calls) => this.#launch(calls),
+      maybeFail: (call, limits, nowMs) => this.#maybeFailHeld(call, limits, nowMs),
+      progressed: ({ ticket }, nowMs) => {
+        if (this.#order.hasRanges) this.#waiting.restartIdleTimeouts(nowMs);
+        else this.#waiting.restartKey(ticket.key, nowMs);
+      },
+    });
+    this.#bursts = new Bursts(this.pacer);
   }
 
-  /** The number of calls that wait for an earlier call. */
+  /** The number of calls that wait for an earlier call, or in a burst. */
   get waitingCount(): number {
-    return this.#waiting.size;
+    return this.#waiting.size + this.pacer.held;
   }
 
   /** Makes a call that cannot be cancelled, and passes its result to `caller`. */
-  start(step: Step, timeoutMs: number, caller: Waiter): void {
-    this.#admit(new OrderedCall(step, caller, timeoutMs, this.#onResult));
+  start(step: Step, limits: OrderLimits, caller: Waiter): void {
+    this.#admit(this.#make(step, limits, caller));
+  }
+
+  #make(step: Step, { timeoutMs, hasDefaultTimeout }: OrderLimits, caller: Waiter): OrderedCall {
+    const call = new OrderedCall(step, caller, timeoutMs, this.#onResult);
+    call.hasDefaultTimeout = hasDefaultTimeout === true;
+    return call;
   }
 
   /**
@@ -85,30 +106,25 @@ export class OrderedCalls {
   call(step: Step, limits: OrderLimits, task?: Task): Promise<CallReply> {
     const { signal } = limits;
     if (signal?.aborted === true) return Promise.reject(signal.reason);
-    let onAbort = (): void => {};
+    let stopListening: (() => void) | undefined;
     const result = new Promise<CallReply>((resolve, reject) => {
-      const call = new OrderedCall(
-        step,
-        new SingleWaiter(resolve, reject, limits),
-        limits.timeoutMs,
-        this.#onResult,
-      );
+      const call = this.#make(step, limits, new SingleWaiter(resolve, reject, limits));
       call.task = task;
-      onAbort = () => {
-        reject(signal?.reason);
-        this.cancel([call]);
-      };
-      if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", onAbort, { once: true });
+      if (signal !== undefined)
+        stopListening = listenForAbort(signal, () => {
+          reject(signal.reason);
+          this.cancel([call]);
+        });
       // A read in a batch could not be cancelled.
       this.#waiting.limitOf(call);
       this.#admit(call);
     });
-    return signal === undefined ? result : result.finally(() => signal.removeEventListener("abort", onAbort));
+    return signal === undefined ? result : result.finally(stopListening);
   }
 
   #enter(call: OrderedCall): void {
     this.#order.enter(call.ticket);
-    if (!call.isWrite) return;
+    if (!call.isWrite || call.ticket.access === "none") return;
     this.#driver.near?.changing(call.ticket);
     this.onWrite?.(call.ticket);
   }
@@ -120,6 +136,11 @@ export class OrderedCalls {
       return;
     }
     this.#enter(call);
+    if (this.#bursts.maybeHold(call)) {
+      // Its burst ends any other call.
+      if (!call.hasDefaultTimeout) this.#waiting.add(call);
+      return;
+    }
     this.#order.want(call.ticket);
     this.#startReady();
     this.#wait(call);
@@ -127,23 +148,19 @@ export class OrderedCalls {
 
   #refusalOf({ caller, isWrite }: OrderedCall): CacheError | undefined {
     if (this.#driver.isClosed && caller.isSubCall !== true) return closedError(isWrite ? "no" : undefined);
-    if (this.#waiting.size < WAITING_MAX) return undefined;
+    if (this.waitingCount < WAITING_MAX) return undefined;
     this.#driver.core.troubleCounts.refusals++;
-    return tooManyCalls(`More than ${WAITING_MAX} calls wait for earlier calls on their keys`, isWrite);
+    return tooManyCalls(`More than ${WAITING_MAX} calls wait in this client`, isWrite);
   }
 
-  /**
-   * Gives a part of a bulk call its place in the order. It starts after {@link launch}, or for a later call.
-   */
-  reserve(step: Step, limit: TimeLimit & { readonly timeoutMs: number }, caller: Waiter): OrderedCall {
-    const call = new OrderedCall(step, caller, limit.timeoutMs, this.#onResult);
-    call.limit = limit;
+  /** Gives a part of a bulk call its place in the order. It does not start yet. */
+  reserve(step: Step, limits: OrderLimits, caller: Waiter): OrderedCall {
+    const call = this.#make(step, limits, caller);
     this.#enter(call);
     return call;
   }
 
-  /** Starts the calls now, or when their turn comes. */
-  launch(calls: readonly OrderedCall[]): void {
+  #launch(calls: readonly OrderedCall[]): void {
     for (const call of calls) this.#order.want(call.ticket);
     this.#startReady();
     for (const call of calls) this.#wait(call);
@@ -152,8 +169,8 @@ export class OrderedCalls {
   /** Ends calls without a result. A write that has been sent goes on, and keeps its turn until it is over. */
   cancel(calls: readonly OrderedCall[]): void {
     const callIds: number[] = [];
-    for (const call of calls) {
-      if (call.isSettled) continue;
+    const open = calls.filter(({ isSettled }) => !isSettled);
+    for (const call of open) {
       call.isSettled = true;
       this.#waiting.delete(call);
       if (this.#goesOn(call)) continue;
@@ -161,19 +178,13 @@ export class OrderedCalls {
       this.#order.leave(call.ticket);
     }
     this.#driver.cancel(callIds);
+    for (const call of open) call.set?.ended(call, undefined);
     this.#startReady();
   }
 
   #goesOn({ phase, task, isWrite, callId }: OrderedCall): boolean {
     if (phase !== "sent") return phase === "combined";
     return task !== undefined || (isWrite && !this.#driver.core.isUnapplied(callId));
-  }
-
-  /**
-   * Notes that a part of a bulk call has succeeded. A clear, and the calls behind it, may wait for the rest.
-   */
-  progressed(nowMs: number): void {
-    if (this.#order.hasRanges) this.#waiting.restartIdleTimeouts(nowMs);
   }
 
   /** Whether a copy in this process may answer a read of the key: this entry, or without one, any entry. */
@@ -323,11 +334,36 @@ export class OrderedCalls {
   }
 
   #limitsOf(call: OrderedCall): CallLimits {
+    const waiting = this.#waiting;
+    waiting.limitOf(call);
+    // A task's requests get no later deadline while in flight, but each starts with the latest.
     return {
-      deadlineMs: this.#waiting.deadlineOf(call),
+      get deadlineMs(): number {
+        return waiting.deadlineOf(call);
+      },
+      get isPatient(): boolean {
+        return call.hasDefaultTimeout && (call.set !== undefined || call.isBesideBurst);
+      },
       isSubCall: true,
       priority: call.priority ?? "single",
     };
+  }
+
+  #maybeFailHeld(call: OrderedCall, { isBurst, isSheddable }: PacingLimits, nowMs: number): boolean {
+    const { core } = this.#driver;
+    const { timeoutMs, step, isWrite } = call;
+    if (nowMs >= this.#waiting.deadlineOf(call)) {
+      this.#expire(call);
+      return true;
+    }
+    if (isBurst !== true) return false;
+    // An exempt call only reports the backlog. The caller of a claim would query its database instead.
+    const isExempt = isSheddable !== true || step.kind === "claim";
+    const queuedSinceMs = isExempt ? nowMs : this.#waiting.limitOf(call).startMs;
+    if (!core.maybeShed({ queuedSinceMs, timeoutMs }, this.pacer.held, nowMs)) return false;
+    core.troubleCounts.refusals++;
+    this.#fail(call, tooManyCalls("Too many calls are queued in this client", isWrite));
+    return true;
   }
 
   #expire(call: OrderedCall): void {
@@ -338,10 +374,16 @@ export class OrderedCalls {
     const code = core.connected.length === 0 ? "ERR_UNREACHABLE" : "ERR_TIMEOUT";
     const cause = isCombined
       ? "no answer"
-      : "it waited for an earlier call of this client that concerns the same key";
+      : call.pacing === "held"
+        ? "never sent, because the calls before it got no answer"
+        : "it waited for an earlier call of this client that concerns the same key";
     const message = `Timed out after ${Math.round(call.timeoutMs)} ms (${cause})`;
     const expired = this.#driver.firstConnection.refusal() ?? cacheErrorWithoutStack(code, message);
-    const error = withApplied(expired, call.isWrite ? applied : undefined);
+    this.#fail(call, withApplied(expired, call.isWrite ? applied : undefined));
+  }
+
+  /** Fails a call that has no request of its own in flight. */
+  #fail(call: OrderedCall, error: CacheError): void {
     if (isRemoval(call.step)) {
       const nowMs = this.#driver.nowMs();
       // It is to remove what the earlier calls have stored by now.
@@ -352,7 +394,7 @@ export class OrderedCalls {
       );
     }
     // Invariant 1.
-    if (isCombined) this.#settle(call, error, undefined);
+    if (call.phase === "combined") this.#settle(call, error, undefined);
     else this.#end(call, error);
     this.#startReady();
   }
@@ -377,7 +419,7 @@ export class OrderedCalls {
     // Earlier calls store nothing during an outage, so the pauses of a key's removals must not add up.
     const storedMs = Math.min(this.#turnMsOf(call), Math.max(startMs, this.#driver.core.outageSinceMs));
     // One pause covers all parts of a bulk call.
-    return (call.priority === "bulk" ? startMs : storedMs) + 2 * CLOCK_ERROR_MS - this.#driver.nowMs();
+    return (call.caller.priority === "bulk" ? startMs : storedMs) + 2 * CLOCK_ERROR_MS - this.#driver.nowMs();
   }
 
   async #endAfter(pauseMs: number, call: OrderedCall, result: CallResult): Promise<void> {
@@ -402,6 +444,7 @@ export class OrderedCalls {
     const outcome =
       result instanceof CacheError ? this.#repeater.maybeRepeat(call, result, this.#turnMsOf(call)) : result;
     call.caller.settle(outcome, address);
+    call.set?.ended(call, result);
   }
 }
 

@@ -8,7 +8,7 @@ import type { ClientDriver } from "../driver/client-driver.ts";
 import type { OrderedCall } from "./ordered-call.ts";
 import type { WaitingCalls } from "./waiting-calls.ts";
 
-/** Reads of one bulk call that start together. */
+/** Reads of one bulk call or burst that start together. */
 interface BulkReads {
   readonly get: GetStep["get"];
   readonly calls: OrderedCall[];
@@ -28,7 +28,7 @@ export class RequestSender {
   send(call: OrderedCall, step: Step): void {
     const isPlainRead = step.kind === "get" && step.select === undefined;
     if (isPlainRead && call.limit === undefined) {
-      this.#driver.batchRead(step.key, step.get, call.timeoutMs, call);
+      call.callId = this.#driver.batchRead(step.key, step.get, call.timeoutMs, call);
       return;
     }
     this.#waiting.delete(call);
@@ -37,7 +37,7 @@ export class RequestSender {
       return;
     }
     const open = this.#bulkReads;
-    if (open !== undefined && (open.calls[0]!.limit !== call.limit || !isSameRead(open.get, step.get)))
+    if (open !== undefined && (open.calls[0]!.set !== call.set || !isSameRead(open.get, step.get)))
       this.maybeFlush();
     this.#bulkReads ??= { get: step.get, calls: [] };
     this.#bulkReads.calls.push(call);

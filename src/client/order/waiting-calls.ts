@@ -1,5 +1,6 @@
 // The timeouts of the calls that have no request of their own in flight. The client's core times the others.
 
+import { CALL_TIMEOUT_MS } from "../../core/shared/failover-timing.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { OrderedCall, TimeLimit } from "./ordered-call.ts";
 
@@ -11,8 +12,6 @@ const LATE_MS_MAX = 50;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface WaitingCallsPorts {
-  /** The default timeout; `undefined` if the client has one of its own. */
-  readonly idleTimeoutMs: number | undefined;
   nowMs(): number;
   expire(call: OrderedCall): void;
 }
@@ -25,6 +24,8 @@ export class WaitingCalls {
   #timerMs = Number.POSITIVE_INFINITY;
   /** When idle timeouts last started again. */
   #restartedMs = Number.NEGATIVE_INFINITY;
+  /** When a paced call on each key was last answered, while calls have waited. */
+  readonly #keysRestartedMs = new Map<string, number>();
 
   constructor(ports: WaitingCallsPorts) {
     this.#ports = ports;
@@ -52,18 +53,23 @@ export class WaitingCalls {
   limitOf(call: OrderedCall): TimeLimit {
     if (call.limit !== undefined) return call.limit;
     const startMs = this.#ports.nowMs();
-    const { timeoutMs } = call;
-    call.limit = {
-      startMs,
-      deadlineMs: startMs + timeoutMs,
-      isIdleTimeout: timeoutMs === this.#ports.idleTimeoutMs,
-    };
+    call.limit = { startMs, deadlineMs: startMs + call.timeoutMs };
     return call.limit;
   }
 
   deadlineOf(call: OrderedCall): number {
-    const { deadlineMs, isIdleTimeout } = this.limitOf(call);
-    return isIdleTimeout ? Math.max(deadlineMs, this.#restartedMs + call.timeoutMs) : deadlineMs;
+    const { deadlineMs } = this.limitOf(call);
+    if (!call.hasDefaultTimeout) return deadlineMs;
+    const keyMs = this.#keysRestartedMs.size === 0 ? undefined : this.#keysRestartedMs.get(call.ticket.key);
+    const restartedMs = Math.max(this.#restartedMs, keyMs ?? this.#restartedMs);
+    // A call that was not held ends with the requests that it waits for. Its task would start too late.
+    const sharedMs = call.pacing === "none" ? call.set?.announcedMs : call.set?.deadlineMs;
+    return Math.max(deadlineMs, sharedMs ?? deadlineMs, restartedMs + call.timeoutMs);
+  }
+
+  /** Starts the idle timeouts of the calls on this key again. */
+  restartKey(key: string, nowMs: number): void {
+    if (this.#calls.length > 0) this.#keysRestartedMs.set(key, nowMs);
   }
 
   restartIdleTimeouts(nowMs: number): void {
@@ -98,6 +104,8 @@ export class WaitingCalls {
       this.delete(call);
       this.#ports.expire(call);
     }
+    for (const [key, ms] of this.#keysRestartedMs)
+      if (this.#calls.length === 0 || ms < nowMs - CALL_TIMEOUT_MS) this.#keysRestartedMs.delete(key);
     this.#arm(Math.max(nextMs, nowMs + SCAN_SPACING_MS));
   };
 }

@@ -31,6 +31,8 @@ const SERVED_ONE_IN = 8;
 
 export type SheddingState = "calm" | "shedding" | "probing";
 
+export type LateCall = Pick<QueuedCall, "queuedSinceMs" | "timeoutMs">;
+
 /** Times are monotonic milliseconds. */
 export class LoadShedding {
   readonly #backlog = new BacklogTrend();
@@ -51,7 +53,7 @@ export class LoadShedding {
    * Records a call that is leaving its queue, and returns whether to fail it.
    * @param backlog All open calls of the client: waiting callers move from one node's queue to another's.
    */
-  maybeShed({ queuedSinceMs, timeoutMs }: QueuedCall, backlog: number, nowMs: number): boolean {
+  maybeShed({ queuedSinceMs, timeoutMs }: LateCall, backlog: number, nowMs: number): boolean {
     this.#backlog.sample(backlog, { nowMs, shedMs: this.#lateMs });
     const waited = (nowMs - queuedSinceMs) / timeoutMs;
     if (waited <= SHORT_WAIT) return false;

@@ -14,16 +14,23 @@ const MARGIN_MS = 50;
 const PATIENT_MS_MAX = 10_000;
 /** A quarter of the default timeout. Shorter pauses of the process count against a patient call. */
 const BLOCKED_MS = 250;
+/** An overload lasts until no call has been refused for this long, even if its backlog has stopped growing. */
+const OVERLOAD_MS = 1_000;
 
 export class QueuedCalls {
-  readonly #shedding = new LoadShedding();
+  readonly shedding = new LoadShedding();
   readonly #calls: { readonly pending: number };
   /** Each caller gets a copy anyway, so the calls of one link share these errors. */
   readonly #refusals = new WeakMap<NodeLink, Readonly<Record<"read" | "write", CacheError>>>();
   #resumedMs = Number.NEGATIVE_INFINITY;
+  #overloadedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(calls: { readonly pending: number }) {
     this.#calls = calls;
+  }
+
+  isOverloaded(nowMs: number): boolean {
+    return nowMs < this.#overloadedUntilMs || this.shedding.stateAt(nowMs) !== "calm";
   }
 
   /** Returns ERR_OVERLOADED if a call that is leaving the link's queue must not be sent. */
@@ -32,20 +39,19 @@ export class QueuedCalls {
     this.maybeRestart(call, nowMs);
     if (!mayBeShed(call)) return undefined;
     // The caller of a claim would not try again, but query its database.
-    const isShed =
-      this.#shedding.maybeShed(call, this.#calls.pending, nowMs) && call.request.kind !== "claim";
-    return isShed || isTooLate(call, link, nowMs) ? this.#refusal(call, link) : undefined;
+    const isShed = this.shedding.maybeShed(call, this.#calls.pending, nowMs) && call.request.kind !== "claim";
+    return isShed || isTooLate(call, link, nowMs) ? this.#refusal(call, link, nowMs) : undefined;
   }
 
   /** Returns ERR_OVERLOADED if the call's time has run out only because of this client's other calls. */
   expire(call: Call, link: NodeLink, nowMs: number): CacheError | undefined {
-    return mayBeShed(call) && link.load.isMoving(nowMs) ? this.#refusal(call, link) : undefined;
+    return mayBeShed(call) && link.load.isMoving(nowMs) ? this.#refusal(call, link, nowMs) : undefined;
   }
 
   /** Starts the timeout of a patient call again, if it has only waited for this client's other calls. */
   maybeRestart(call: Call, nowMs: number): void {
     const { isPatient, startMs, timeoutMs, deadlineMs } = call;
-    if (!isPatient || this.#shedding.stateAt(nowMs) !== "calm") return;
+    if (!isPatient || this.isOverloaded(nowMs)) return;
     const isQueued =
       call.phase === "queued" && call.attemptCount === 0 && call.queuedOn?.load.isMoving(nowMs);
     const fromMs = isQueued ? nowMs : this.#resumedMs;
@@ -57,7 +63,8 @@ export class QueuedCalls {
     if (ms >= BLOCKED_MS) this.#resumedMs = nowMs;
   }
 
-  #refusal({ isWrite }: Call, link: NodeLink): CacheError {
+  #refusal({ isWrite }: Call, link: NodeLink, nowMs: number): CacheError {
+    if (this.isOverloaded(nowMs)) this.#overloadedUntilMs = nowMs + OVERLOAD_MS;
     let errors = this.#refusals.get(link);
     if (errors === undefined) {
       const problem = `Too many calls are queued for ${link.address}`;

@@ -31,7 +31,6 @@ import type { OrderedCalls } from "../../order/ordered-calls.ts";
 import type { Decode } from "../../values/value-codec.ts";
 import { BulkRequests, type BulkRunner } from "./bulk-requests.ts";
 import { encodeLoaded, NOTHING } from "./encode-loaded.ts";
-import { ListSignal } from "./list-signal.ts";
 import { Loader } from "./loader.ts";
 import type { CallPlan, Copy, Grace, ListPlan, LoadPlan } from "./loader-types.ts";
 import { ReplicaOutages } from "./replica-outages.ts";
@@ -121,8 +120,12 @@ export class ReadThrough {
       call: async (request, plan) => {
         const askedMs = driver.nowMs();
         const { timeoutMs, isPatient } = plan;
-        const own = request.kind === "write" ? urgent : { timeoutMs, isPatient, isSubCall: true };
         const step = stepOf(request, plan.tags ?? []);
+        // A burst would give a whole timeout to a claim whose read has spent most of it.
+        const hasDefaultTimeout =
+          isPatient && step.kind === "claim" && 2 * timeoutMs >= driver.options.timeoutMs;
+        const own =
+          request.kind === "write" ? urgent : { timeoutMs, hasDefaultTimeout, isPatient, isSubCall: true };
         const sender = (step.kind === "unordered" ? undefined : plan.bulk) ?? order;
         const reply = await sender.call(step, own).catch((error: unknown) => {
           // A node that refuses a claim at once still serves hits.
@@ -159,7 +162,7 @@ export class ReadThrough {
   async get(plan: LoadPlan, { signal, get, near, grace }: ReadLimits): Promise<unknown> {
     signal?.throwIfAborted();
     const { key } = plan;
-    const { core, inFlight } = this.#driver;
+    const { inFlight } = this.#driver;
     inFlight.begin();
     try {
       const isDown = near === undefined && this.#outages.isDown(key);
@@ -174,7 +177,7 @@ export class ReadThrough {
       if (!isHit(reply)) {
         const spentMs = spentOn(
           reply,
-          { tookMs: this.#driver.nowMs() - askedMs, isInBurst: core.queued > 0 },
+          { tookMs: this.#driver.nowMs() - askedMs, isInBurst: this.#isInBurst() },
           plan,
         );
         return (await this.#fetch({ ...plan, spentMs, grace: standIn }, get, signal))();
@@ -275,10 +278,10 @@ export class ReadThrough {
       waitUntil,
       stats,
     });
-    const ended = new ListSignal();
+    const ended = new AbortController();
     const keys = [...spentMsOfMisses.keys()];
     for (const key of due) this.#loader.renewals.start(planOf(key, 0));
-    const fetches = keys.map((key) => this.#fetch(planOf(key, spentMsOfMisses.get(key)!), get, ended));
+    const fetches = keys.map((key) => this.#fetch(planOf(key, spentMsOfMisses.get(key)!), get, ended.signal));
     void this.#firstAnswers(bulk).then(() => load.run());
     try {
       const copies = await unlessAborted(Promise.all(fetches), signal);
@@ -306,7 +309,7 @@ export class ReadThrough {
   }
 
   /** Fetches a key whose read has missed. */
-  #fetch(plan: LoadPlan, get: GetOptions, signal: AbortSignal | ListSignal | undefined): Promise<Copy> {
+  #fetch(plan: LoadPlan, get: GetOptions, signal: AbortSignal | undefined): Promise<Copy> {
     const confirm = () => this.#readValue(plan, get);
     return this.#loader.fetch(this.#isQuorum() ? { ...plan, confirm } : plan, signal);
   }
@@ -332,7 +335,11 @@ export class ReadThrough {
   /** Whether to skip the read, because a miss is likely. In a burst, reads find the hits far sooner. */
   #claimsFirst(key: string): boolean {
     const endsMs = this.#expiriesMs?.[slotOfKey(key) % EXPIRY_TABLE_SIZE] ?? 0;
-    return endsMs <= this.#driver.wallMs() && !this.#loader.isFetching(key) && this.#driver.core.queued === 0;
+    return endsMs <= this.#driver.wallMs() && !this.#loader.isFetching(key) && !this.#isInBurst();
+  }
+
+  #isInBurst(): boolean {
+    return this.#order.pacer.held > 0 || this.#driver.core.queued > 0;
   }
 
   #recordExpiry(key: string, held: Pick<GetReply, "found" | "expiresAt" | "format" | "value">): void {
@@ -343,11 +350,15 @@ export class ReadThrough {
   }
 
   async #read(plan: LoadPlan, get: GetOptions): Promise<GetReply | CacheError> {
-    const { key, timeoutMs, bulk } = plan;
+    const { key, timeoutMs, isPatient: hasDefaultTimeout, bulk } = plan;
     const step = { kind: "get", key, get, select: undefined } as const;
     const result = await (bulk?.call(step, plan).catch((error: unknown) => error) ??
       new Promise((resolve) =>
-        this.#order.start(step, timeoutMs, new SingleWaiter(resolve, resolve, SUB_CALL)),
+        this.#order.start(
+          step,
+          { timeoutMs, hasDefaultTimeout },
+          new SingleWaiter(resolve, resolve, SUB_CALL),
+        ),
       ));
     const reply = this.#noteRead(key, result);
     if (!(reply instanceof CacheError)) this.#recordExpiry(key, reply);

@@ -1,7 +1,6 @@
 // Single-flight: one fetch of a value, shared by all callers in this process that want it.
 
-import { allowManyListeners } from "../../../io/time/abort-signals.ts";
-import { ListSignal } from "./list-signal.ts";
+import { listenForAbort } from "../../../io/time/abort-signals.ts";
 import type { Copy, LoadPlan } from "./loader-types.ts";
 
 interface Caller {
@@ -41,7 +40,7 @@ export class SingleFlight {
   }
 
   /** Adds a caller. Resolves to the value, or to `undefined` when the caller must retry. */
-  join(plan: LoadPlan, signal: AbortSignal | ListSignal | undefined): Promise<Copy | undefined> {
+  join(plan: LoadPlan, signal: AbortSignal | undefined): Promise<Copy | undefined> {
     let onAbort = (): void => {};
     const joined = new Promise<Copy | undefined>((resolve, reject) => {
       const caller = { plan, resolve, reject };
@@ -51,10 +50,7 @@ export class SingleFlight {
         if (this.#callers.delete(caller)) this.#maybeAbort(signal?.reason);
       };
     });
-    if (signal instanceof ListSignal) signal.onAbort(onAbort);
-    if (signal === undefined || signal instanceof ListSignal) return joined;
-    allowManyListeners(signal).addEventListener("abort", onAbort, { once: true });
-    return joined.finally(() => signal.removeEventListener("abort", onAbort));
+    return signal === undefined ? joined : joined.finally(listenForAbort(signal, onAbort));
   }
 
   resolve(copy: Copy): void {

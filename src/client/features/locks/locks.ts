@@ -3,13 +3,14 @@
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../../base/errors.ts";
-import { allowManyListeners } from "../../../io/time/abort-signals.ts";
+import { listenForAbort } from "../../../io/time/abort-signals.ts";
 import { preciseWallMs } from "../../../io/time/clock.ts";
 import { clearTimeout, setTimeout } from "../../../io/time/real-timers.ts";
 import { TIMER_MS_MAX } from "../../calls/arguments.ts";
 import { PerKeyWaitQueues } from "../../calls/per-key-wait-queues.ts";
 import { closedError } from "../../driver/call-errors.ts";
 import type { ClientDriver } from "../../driver/client-driver.ts";
+import type { OrderedCalls } from "../../order/ordered-calls.ts";
 import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { lockRequestSender } from "./lock-requests.ts";
@@ -22,18 +23,21 @@ export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "a
   readonly key: string;
   /** The timeout of each request to the cluster. */
   readonly timeoutMs: number;
-  readonly signal: AbortSignal | undefined;
+  readonly hasDefaultTimeout?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export class Locks {
   readonly #driver: ClientDriver;
+  readonly #order: OrderedCalls;
   readonly #queues = new PerKeyWaitQueues();
   /** The calls that are waiting for, holding or releasing a lock. */
   readonly #calls = new Set<LockCall>();
   /** The latest call of each key that is releasing its lock. */
   readonly #releasing = new Map<string, LockCall>();
 
-  constructor(driver: ClientDriver) {
+  constructor(driver: ClientDriver, order: OrderedCalls) {
+    this.#order = order;
     this.#driver = driver;
     driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
     driver.cluster.onChange = () => {
@@ -45,19 +49,25 @@ export class Locks {
    * @param isHeld Whether the caller has the lock. Its requests then go ahead of the client's other calls.
    */
   askOf(
-    { key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">,
+    { key, timeoutMs, hasDefaultTimeout }: Pick<LockPlan, "key" | "timeoutMs" | "hasDefaultTimeout">,
     isHeld = (): boolean => false,
   ): SendLockRequest {
     const driver = this.#driver;
-    return lockRequestSender(key, driver.hashes, (request) => {
+    return lockRequestSender(key, driver.hashes, (request, onHeldBack) => {
       const waitMs = request.kind === "queue" ? request.waitMs : 0;
       const sent = request.kind === "write" ? { write: driver.options.write, ...request } : request;
       const priority = isHeld() ? "urgent" : "single";
-      return driver.call(sent, {
-        deadlineMs: driver.nowMs() + timeoutMs + waitMs,
-        isSubCall: true,
-        priority,
-      });
+      const askedMs = driver.nowMs();
+      // A long poll makes no progress, so it is no part of a burst.
+      const limits = { timeoutMs: timeoutMs + waitMs, hasDefaultTimeout: hasDefaultTimeout && waitMs === 0 };
+      return new Promise((resolve, reject) =>
+        this.#order.start({ kind: "unordered", request: sent }, limits, {
+          isSubCall: true,
+          priority,
+          settle: (result) => (result instanceof Error ? reject(result) : resolve(result)),
+          launched: () => onHeldBack(driver.nowMs() - askedMs),
+        }),
+      );
     });
   }
 
@@ -74,17 +84,16 @@ export class Locks {
         parameters,
       );
       call.clusterChanged(this.#driver.cluster.replacedMs);
-      const leave = (): void => void call.leave();
+      const stopListening = signal && listenForAbort(signal, () => void call.leave());
       this.#calls.add(call);
       call.onPhase((phase) => {
-        signal?.removeEventListener("abort", leave);
+        stopListening?.();
         if (phase === "lost" || phase === "over") this.#calls.delete(call);
         if (phase === "leaving") this.#releasing.set(plan.key, call);
         else if (this.#releasing.get(plan.key) === call) this.#releasing.delete(plan.key);
         if (phase === "held") resolve(new Lock(name, call));
         else if (phase === "over" && call.machine.token === 0) reject(this.#refusal(plan, call.machine));
       });
-      if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", leave);
       const start = (): void => (waitMs === 0 ? call.start() : this.#startInTurn(call, plan));
       // A release that this client has begun takes effect first.
       const releasing = this.#releasing.get(plan.key);

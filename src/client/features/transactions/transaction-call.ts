@@ -44,8 +44,10 @@ export async function transaction<T>(
       const steps = items.map(
         ({ key, ...put }): WriteStep => ({ kind: "write", key, change: { type: "put", ...put } }),
       );
+      // A burst must not hold back some of the steps, because the others wait for them.
+      const turns = { order: context.order, limits: { ...limits, priority: "urgent" } } as const;
       const commit = (own: CallLimits) => driver.call(request, { ...own, priority: "urgent" });
-      return outcomeIn(await inAllTurns(steps, { order: context.order, limits }, commit)) === true;
+      return outcomeIn(await inAllTurns(steps, turns, commit)) === true;
     },
     bytesMax: () => driver.core.view.valueBytesMax,
     queues,

@@ -89,9 +89,54 @@ test("get succeeds for 2,000 keys that queue while the application blocks for lo
   await new Promise((resolve) => setTimeout(resolve, 10));
 
   const reads = times(2_000, () => cache.get("a"));
-  queueMicrotask(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100));
+  queueMicrotask(() => block(2_100));
 
   expect(new Set(await Promise.all(reads))).toEqual(new Set([1]));
+});
+
+const block = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+test("all calls of a burst succeed when making them takes longer than the default timeout", async () => {
+  await using cluster = await startCluster({ nodes: 3, relays: false });
+  await using cache = await connect(cluster.url, { connectTimeout: 20_000 });
+  const { signal } = new AbortController();
+  const kinds = [
+    () => cache.invalidateTags("unused"),
+    (key: string) => cache.get(key),
+    (key: string) => cache.set(key, 1),
+    (key: string) => cache.increment(key, 1, { signal }),
+    (key: string) => cache.take(key),
+    (key: string) => cache.getOrSet(key, () => 1),
+    (key: string) => cache.lock(key).then((lock) => lock.release()),
+  ];
+
+  const calls = times(14_000, (index) => {
+    if (index === 7_000) block(1_200);
+    return kinds[index === 0 ? 0 : 1 + (index % 6)]!(`slow:${index}`);
+  });
+
+  expect((await Promise.allSettled(calls)).filter(({ status }) => status === "rejected")).toEqual([]);
+  expect(cache.stats().loadsAlone).toBe(0);
+});
+
+test("get is refused at once beyond a million calls in a burst, and the others succeed", {
+  tags: "soak",
+}, async () => {
+  await using cluster = await startCluster({ nodes: 1, relays: false });
+  await using cache = await connect(cluster.url);
+  let answered = 0;
+
+  const reads = times(1_020_000, () =>
+    cache.get("absent").then(
+      () => void answered++,
+      (error: unknown) => error,
+    ),
+  );
+
+  expect(await reads.at(-1)).toMatchObject({ code: "ERR_OVERLOADED" });
+  expect(answered).toBeLessThan(20_000);
+  await Promise.all(reads);
+  expect(answered).toBeGreaterThanOrEqual(1_000_000);
 });
 
 test("ringhold_queue_delay_seconds counts the requests at both ports", async () => {

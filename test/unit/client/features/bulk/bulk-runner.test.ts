@@ -19,7 +19,8 @@ interface Open {
 class SlowDriver
   implements Pick<ClientDriver, "nowMs" | "hold" | "start" | "startGets" | "extend" | "cancel">
 {
-  readonly core = { windows: 0 };
+  readonly core = { windows: 0, connected: ["a:1"], troubleCounts: {} };
+  readonly firstConnection = { refusal: () => undefined };
   readonly options = {};
   readonly #open = new Map<number, Open>();
   readonly #perMs: number;

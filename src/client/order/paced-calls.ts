@@ -1,0 +1,237 @@
+// Pacing of the calls of a bulk call or a burst. They all have their place in the client's order, but are
+// held back, so that together they keep a little fewer in flight than the links' windows hold. That leaves
+// room for the client's other calls. They start in groups, so that those for one node share a frame.
+//
+// An explicit timeout covers them all. Otherwise an idle timeout applies: each answer extends the deadline of
+// the others, and it does not run while they wait in a queue that moves.
+
+import type { ClientDriver } from "../driver/client-driver.ts";
+import type { CallResult } from "../driver/waiters.ts";
+import type { CallSet, OrderedCall } from "./ordered-call.ts";
+import { isTransient } from "./removal-repeater.ts";
+
+/** The share of the windows that paced calls fill. It must exceed a half, or they would not grow. */
+const WINDOWS_SHARE = 3 / 4;
+/** Paced calls may have two groups in flight even while no link is up. */
+const GROUP_CALLS = 128;
+/** Each set may have one group in flight, up to this total, because smaller groups cost more per key. */
+const CALLS_MAX = 8_192;
+/** The time allowed per paced call of the client, without an explicit timeout. */
+const KEY_MS = 100;
+const TOTAL_MS_MAX = 600_000;
+
+export interface PacingLimits {
+  readonly timeoutMs: number;
+  /** Whether `timeoutMs` covers all the calls. Otherwise it is an idle timeout. */
+  readonly isTotalTimeout: boolean;
+  /** A fixed limit on the calls in flight, which then start one by one. */
+  readonly callsMax?: number;
+  /** Whether the calls are single ones. @default false */
+  readonly isBurst?: boolean;
+  /** Whether load shedding may fail the held calls. @default false */
+  readonly isSheddable?: boolean;
+}
+
+export interface PacerPorts {
+  readonly driver: ClientDriver;
+  /** Starts the calls now, or when their turn comes. */
+  launch(calls: readonly OrderedCall[]): void;
+  /** Fails a held call instead, if its time is over or load shedding picks it. Returns whether it did. */
+  maybeFail(call: OrderedCall, limits: PacingLimits, nowMs: number): boolean;
+  /** Notes an answer to a call of a set that holds calls back. Other calls may wait for the rest. */
+  progressed(call: OrderedCall, nowMs: number): void;
+}
+
+/** What the paced calls of one client share. Only {@link PacedCalls} changes the counts. */
+export class Pacer {
+  readonly ports: PacerPorts;
+  /** The open sets that have held calls back, and the number of those calls. */
+  sets = 0;
+  keys = 0;
+  /** The bursts among those sets, and the calls that they hold back now. */
+  bursts = 0;
+  held = 0;
+
+  constructor(ports: PacerPorts) {
+    this.ports = ports;
+  }
+
+  /** How many calls each set may have in flight. It has at least one, whose timeout ends it. */
+  get share(): number {
+    const window = Math.max(2 * GROUP_CALLS, WINDOWS_SHARE * this.ports.driver.core.windows);
+    const sets = Math.max(1, this.sets);
+    return Math.ceil(Math.max(window, Math.min(sets * GROUP_CALLS, CALLS_MAX)) / sets);
+  }
+}
+
+/** A set of calls that share a window and a deadline. */
+export class PacedCalls implements CallSet {
+  startMs = 0;
+  /** Whether calls have been added since the last {@link start}. The timeout does not run meanwhile. */
+  isFilling = false;
+  readonly #pacer: Pacer;
+  readonly #limits: PacingLimits;
+  /** The calls that were held back. Those before `#next` have been launched. */
+  readonly #held: (OrderedCall | undefined)[] = [];
+  #next = 0;
+  /** The calls that may have a request. Those that have ended are removed in batches. */
+  #launched: OrderedCall[] = [];
+  #inFlight = 0;
+  #unsettled = 0;
+  /** The most calls in flight, as of the last group. */
+  #window = 0;
+  #isLaunching = false;
+  /** Set from the first held call until all calls have ended. `close` waits for that. */
+  #release: (() => void) | undefined;
+  #endMs = 0;
+  /** When a call was last answered; initially, when the set started. */
+  #progressMs = 0;
+  /** The deadline that was last given to the requests in flight. */
+  #announcedMs: number;
+
+  /** @param sinceMs When the first call was made. */
+  constructor(pacer: Pacer, limits: PacingLimits, sinceMs: number) {
+    this.#announcedMs = sinceMs + limits.timeoutMs;
+    this.#pacer = pacer;
+    this.#limits = limits;
+  }
+
+  get deadlineMs(): number {
+    if (this.isFilling) return this.#pacer.ports.driver.nowMs() + this.#limits.timeoutMs;
+    return Math.min(this.#endMs, this.#progressMs + this.#limits.timeoutMs);
+  }
+
+  get announcedMs(): number {
+    return this.isFilling ? this.deadlineMs : this.#announcedMs;
+  }
+
+  get isHolding(): boolean {
+    return this.#next < this.#held.length;
+  }
+
+  /** Adds a call that has a place in the order. It starts after {@link start}, or for a later call. */
+  hold(call: OrderedCall): void {
+    const pacer = this.#pacer;
+    if (this.#release === undefined) {
+      this.#release = pacer.ports.driver.hold();
+      this.#countOpen(1);
+    }
+    pacer.keys++;
+    this.#countHeld(1);
+    call.set = this;
+    call.limit ??= this;
+    call.pacing = "held";
+    this.#unsettled++;
+    this.#held.push(call);
+  }
+
+  /** Adds a call that its caller starts. It shares the deadline, and takes no room in the window. */
+  include(call: OrderedCall): void {
+    call.set = this;
+    this.#unsettled++;
+    this.#launched.push(call);
+  }
+
+  /** Starts the timeout, and the first calls. Making a million calls can take longer than the timeout. */
+  start(): void {
+    const nowMs = this.#pacer.ports.driver.nowMs();
+    this.isFilling = false;
+    this.startMs = nowMs;
+    this.#endMs = nowMs + this.#limits.timeoutMs;
+    this.#allowFor(this.#unsettled);
+    this.#progressed(nowMs);
+    this.#launch();
+  }
+
+  ended(call: OrderedCall, result: CallResult | undefined): void {
+    const { ports } = this.#pacer;
+    if (call.pacing === "held") this.#countHeld(-1);
+    else if (call.pacing === "launched") this.#inFlight--;
+    this.#unsettled--;
+    if (result !== undefined && !(result instanceof Error && isTransient(result))) {
+      const nowMs = ports.driver.nowMs();
+      if (this.#release !== undefined) ports.progressed(call, nowMs);
+      this.#progressed(nowMs);
+    }
+    if (this.#release === undefined) return;
+    if (this.#unsettled === 0) this.#close(this.#release);
+    else if (this.#hasRoom()) this.#launch();
+  }
+
+  /** The requests in flight get the new deadline only once it has moved by a quarter of the timeout. */
+  #progressed(nowMs: number): void {
+    this.#progressMs = nowMs;
+    const { deadlineMs } = this;
+    if (deadlineMs - this.#announcedMs < this.#limits.timeoutMs / 4) return;
+    this.#announcedMs = deadlineMs;
+    this.#dropEnded();
+    const callIds = this.#launched.flatMap((call) => (call.hasDefaultTimeout ? call.callId : []));
+    if (callIds.length > 0) this.#pacer.ports.driver.extend(callIds, deadlineMs);
+  }
+
+  /** With an idle timeout, allows the time for this many calls. */
+  #allowFor(count: number): void {
+    if (this.#limits.isTotalTimeout) return;
+    const endMs = this.startMs + Math.min(TOTAL_MS_MAX, this.#limits.timeoutMs + count * KEY_MS);
+    this.#endMs = Math.max(this.#endMs, endMs);
+  }
+
+  #launch(): void {
+    // Prevent re-entry: a call that fails synchronously gets here again from within the loop below.
+    if (this.#isLaunching || !this.isHolding) return;
+    this.#isLaunching = true;
+    this.#window = this.#limits.callsMax ?? this.#pacer.share;
+    this.#allowFor(this.#pacer.keys);
+    while (this.isHolding && this.#hasRoom()) {
+      if (this.#launched.length > 2 * (this.#window + this.#inFlight)) this.#dropEnded();
+      this.#pacer.ports.launch(this.#takeGroup());
+    }
+    this.#isLaunching = false;
+  }
+
+  #takeGroup(): readonly OrderedCall[] {
+    const { ports } = this.#pacer;
+    const nowMs = ports.driver.nowMs();
+    const group: OrderedCall[] = [];
+    while (this.isHolding && this.#inFlight < this.#window) {
+      const call = this.#held[this.#next]!; // it has not been launched
+      this.#held[this.#next++] = undefined;
+      if (call.isSettled) continue;
+      // A call that has started early, for a later call of its key, ends by itself.
+      if (!call.ticket.isWanted && ports.maybeFail(call, this.#limits, nowMs)) continue;
+      call.pacing = "launched";
+      call.caller.launched?.();
+      this.#countHeld(-1);
+      this.#inFlight++;
+      this.#launched.push(call);
+      group.push(call);
+    }
+    return group;
+  }
+
+  #hasRoom(): boolean {
+    const group = this.#limits.callsMax === undefined ? Math.min(GROUP_CALLS, this.#window / 2) : 1;
+    return this.#inFlight + group <= this.#window;
+  }
+
+  #countOpen(change: number): void {
+    this.#pacer.sets += change;
+    if (this.#limits.isBurst === true) this.#pacer.bursts += change;
+  }
+
+  #countHeld(change: number): void {
+    if (this.#limits.isBurst === true) this.#pacer.held += change;
+  }
+
+  #dropEnded(): void {
+    this.#launched = this.#launched.filter(({ isSettled }) => !isSettled);
+  }
+
+  #close(release: () => void): void {
+    this.#countOpen(-1);
+    this.#pacer.keys -= this.#held.length;
+    this.#held.length = this.#next = 0;
+    this.#release = undefined;
+    release();
+  }
+}
