@@ -5,6 +5,7 @@ import { outlineOf } from "../../../src/core/collections/open-collection.ts";
 import { OUTLINE } from "../../../src/core/collections/selection.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
+import { patchOfDelta } from "../../../src/core/store/patch-history.ts";
 import type { Store } from "../../../src/core/store/store.ts";
 import { isPartialIntent, readPrepared, repacked } from "../../../src/core/store/write-intents.ts";
 import type { NodeFactory } from "../world/node-process.ts";
@@ -58,6 +59,21 @@ class CarelessReplica extends WrappedNode {
     const entry = { ...input.message.entry, value: outline ?? input.message.entry.value };
     return super.step({ ...input, message: { ...input.message, entry, patch: new Uint8Array(0) } }, now);
   }
+}
+
+/** A broken node whose deltas end with a wrong byte. The outline stays right, so no replica refuses them. */
+function garblingDeltas(...made: Parameters<NodeFactory>): WrappedNode {
+  const { store } = made[1];
+  const changesSince = store.changesSince.bind(store);
+  store.changesSince = (...args) => {
+    const changes = changesSince(...args);
+    const { bytes } = patchOfDelta(typeof changes === "object" ? changes.delta : new Uint8Array(0));
+    // The record of a set or list ends with the length of its empty payload.
+    const at = bytes.findLastIndex((byte) => byte !== 0);
+    if (at >= 0) bytes[at]! ^= 1;
+    return changes;
+  };
+  return new WrappedNode(...made);
 }
 
 /** A broken node that makes a revision expect the version that the node holds. */
@@ -121,6 +137,13 @@ export const COLLECTION_MUTANTS: readonly Control[] = [
     name: "skipped-patches",
     title: "a replica acknowledges a patch without applying it",
     overrides: { createNode: (...made) => new CarelessReplica(...made) },
+    scenario: "large-collections",
+    catches: ["collections are linearizable", "no member is popped twice", "a repeat answers the same count"],
+  },
+  {
+    name: "garbled-deltas",
+    title: "a hint, pull or write-back of a large collection carries other patches than were committed",
+    overrides: { createNode: garblingDeltas },
     scenario: "large-collections",
     catches: ["collections are linearizable", "no member is popped twice", "a repeat answers the same count"],
   },
