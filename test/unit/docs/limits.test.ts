@@ -123,6 +123,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     "redis TERMINATIONS_MAX",
     "redis SCRIPT_STEPS_MAX",
     "redis SCRIPT_BYTES_MAX",
+    "redis VALUES_MAX",
   ],
   "total size of a script's values": ["redis ENTRIES_BYTES_MAX"],
   "undeclared keys in a script": ["redis DISCOVERIES_MAX"],
