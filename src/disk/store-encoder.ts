@@ -29,7 +29,7 @@ export class StoreEncoder {
   readonly #steps = this.#encode();
   #slot = 0;
   #waits = 0;
-  /** Unless it is `ready`, a frame is unfinished. While it is `waiting` for a transaction, steps do nothing. */
+  /** Unless it is `ready`, a frame is unfinished. Steps do nothing while `waiting` for a transaction. */
   state: "ready" | "open" | "waiting" = "ready";
   frameCount = 0;
   entryCount = 0;

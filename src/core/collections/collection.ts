@@ -27,7 +27,8 @@ import {
 } from "./collection-format.ts";
 import { MemberIndex } from "./member-index.ts";
 import { grown, RankList } from "./rank-list.ts";
-import { bytesOfSource, RecordSource, type ValueSource } from "./value-source.ts";
+import { RecordSource } from "./record-source.ts";
+import { bytesOfSource, type ValueSource } from "./value-source.ts";
 
 /** The kinds of change. Patches use these numbers (`collection-patch.ts`). */
 export const STEP = { remove: 0, insert: 1, replace: 2 } as const;

@@ -273,7 +273,7 @@ export interface Store {
   peek(slot: Slot, key: string, select?: Uint8Array): Entry | undefined;
   /** The key's decoded collection, unless it is small. The caller must undo any change to it at once. */
   openCollection(slot: Slot, key: string): OpenCollection | undefined;
-  /** Like {@link Store.peek}, if the key has a collection to encode. Later writes do not affect the result. */
+  /** Like {@link Store.peek}, if the key has a collection to encode. Later writes do not affect it. */
   stream(slot: Slot, key: string): StreamedEntry | undefined;
   /**
    * For a replica that holds `held`: the outline of a large collection, and the delta that leads to it

@@ -1,5 +1,5 @@
 // Finds out whether a commit would meet a limit, and writes nothing. A group delete asks before its first
-// step, which cannot be undone. The trial builds the commit's real request, and applies the node's own checks.
+// step, which cannot be undone. The trial builds the real request, and applies the node's own checks.
 
 import { headerOf } from "../../core/collections/collection-format.ts";
 import { type CollectionLimits, collectionLimitsOf } from "../../core/collections/collection-limits.ts";
