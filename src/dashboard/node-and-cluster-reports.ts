@@ -142,7 +142,7 @@ export interface KeyReport {
   /** The key's state and its reason, as `ringhold explain` prints them. Missing if no replica gave it. */
   readonly state?: string;
   readonly version?: number;
-  /** Remaining TTL in milliseconds; 0 for no expiry. Missing for a stale value. */
+  /** Remaining TTL in milliseconds; 0 for no expiry. */
   readonly ttlMs?: number;
   readonly tags?: readonly string[];
   readonly format?:

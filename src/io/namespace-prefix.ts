@@ -7,7 +7,7 @@ import { hasUtf8LengthWithin } from "../wire/field-codecs.ts";
 /** A longer path is replaced by its digest. */
 const PATH_BYTES_MAX = 100;
 
-/** Returns the prefix of the namespace with this path of escaped names, in the view with the prefix `view`. */
+/** Returns the prefix of the namespace with this path of escaped names, after a view's prefix. */
 export function prefixOfPath(path: string, view = ""): string {
   return `${view}${NAMESPACE_MARK}${hasUtf8LengthWithin(path, PATH_BYTES_MAX) ? path : digestOf(path)}:`;
 }

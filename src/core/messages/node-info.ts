@@ -31,8 +31,8 @@ export interface AskReport {
 }
 
 /**
- * A node's report for the dashboard, in the format of `dashboard/node-and-cluster-reports.ts`. From protocol 3
- * on, also a question about a key or its answer (`server/dashboard/copy-queries.ts`).
+ * A node's report for the dashboard, in the format of `dashboard/node-and-cluster-reports.ts`. From
+ * protocol 3 on, also a question about a key or its answer (`server/dashboard/copy-queries.ts`).
  */
 export interface Report {
   readonly kind: "report";

@@ -79,7 +79,7 @@ function listOf(title: string, buttons: readonly Node[]): readonly Node[] {
 }
 
 function factsOf(report: KeyReport): readonly Node[] {
-  const { outcome, slot, replicas, state, ttlMs, tags = [], version, bytes = 0, format } = report;
+  const { outcome, slot, replicas, state, ttlMs = 0, tags = [], version, bytes = 0, format } = report;
   if (outcome === "forbidden") return [make("p", {}, "Your user may not read this key.")];
   const facts: (readonly [string, string])[] = [
     ["key", textOfKey(report.key)],
@@ -89,7 +89,8 @@ function factsOf(report: KeyReport): readonly Node[] {
   if (state !== undefined) facts.push(["state", state]);
   else if (outcome === "absent") facts.push(["value", "none"]);
   if (outcome === "found") {
-    if (ttlMs !== undefined) facts.push(["time left", ttlMs === 0 ? "no expiry" : formats.duration(ttlMs)]);
+    const left = ttlMs < 1_000 ? formats.ms(ttlMs) : formats.duration(ttlMs);
+    facts.push(["time left", ttlMs === 0 ? "no expiry" : left]);
     facts.push(["version", String(version)]);
     if (tags.length > 0) facts.push(["tags", tags.join(", ")]);
     facts.push(["size", `${formats.bytes(bytes)}, ${format}`]);

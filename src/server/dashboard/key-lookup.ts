@@ -138,12 +138,11 @@ export class KeyLookup {
     if (!reply.found) return { outcome: "absent" };
     const expiresAt = freshUntil(reply);
     const { format, value } = bareValue(reply);
-    const leftMs = expiresAt - this.#ports.wallMs();
     const isShown = value.length <= SHOWN_BYTES_MAX;
     return {
       outcome: "found",
       version: reply.version,
-      ...((expiresAt === 0 || leftMs > 0) && { ttlMs: Math.max(0, leftMs) }),
+      ttlMs: expiresAt === 0 ? 0 : Math.max(1, expiresAt - this.#ports.wallMs()),
       tags: hasMetadata(reply.format, reply.value) ? tagsOf(reply.value).map(textOf) : [],
       format: collectionKindOf({ format, value }) ?? FORMATS[format],
       bytes: reply.value.length,

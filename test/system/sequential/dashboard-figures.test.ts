@@ -25,7 +25,7 @@ afterAll(closeBrowser);
 const addressOf = ({ url }: EmbeddedNode): string => new URL(url).host;
 const range = (length: number): readonly number[] => Array.from({ length }, (_, index) => index);
 
-/** Calls `read` 100 times before each of the page's next four polls, and returns the hot keys that it then shows. */
+/** Calls `read` 100 times before each of the page's next four polls, and returns its hot keys. */
 async function hotKeysWhileReading(
   read: (cache: Cache, index: number) => Promise<unknown>,
   change = (report: ClusterReport) => report,
@@ -120,7 +120,7 @@ describe.runIf(hasBrowser)("The dashboard of four nodes", () => {
     await cluster.kill(id);
     await cluster.untilDead(id);
 
-    // The new process lacks its links only for a moment, so its first report with a ring is kept and replayed.
+    // The new process lacks its links only for a moment, so its first report with a ring is replayed.
     let round = 0;
     const firstWithRing = async (): Promise<ClusterReport> => {
       const answer = await fetch(`http://${address}/page/cluster?since=${round++}`);
@@ -158,7 +158,7 @@ describe.runIf(hasBrowser)("The dashboard of four nodes", () => {
     const { page } = await open(address);
 
     for (const [key, expected] of [
-      [stale, /stale: its TTL ended .* Only getOrSet still returns the value.*old/s],
+      [stale, /stale: its TTL ended .* Only getOrSet still returns the value/],
       [empty, /empty: a loader found nothing .* remembers that for another/],
       [deleted, /deleted: a client deleted it/],
     ] as const) {

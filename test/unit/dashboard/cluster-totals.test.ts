@@ -101,7 +101,7 @@ test("estimateHotKeys weights each node's keys by its reads, and omits those tha
 });
 
 describe.each([1, 2, 3])("estimateHotKeys with the traffic of seed %i", (seed) => {
-  /** Spreads reads over five nodes, by default by key, and returns the ranking of each second after the first ten. */
+  /** Spreads reads over five nodes, and returns the ranking of each second after the first ten. */
   function rankings(
     perSecond: number,
     seconds: number,

@@ -178,13 +178,14 @@ describe("With keys in several databases", () => {
     expect(some.stderr).toContain("2 entries written");
   });
 
-  test("the dashboard searches the SDK's keys, and names the database of a hot key", async () => {
+  test("the dashboard searches database 0 with its long keys, and names the database of a hot key", async () => {
     const address = `http://${new URL(nodes[0]!.url).host}`;
 
     await send(await inDatabase(nodes[0]!, 15), ["mget", ...Array.from({ length: 2_560 }, () => "a")]);
 
     const search = async () => (await fetch(`${address}/page/search?prefix=`)).json();
-    await vi.waitFor(async () => expect(await search()).toEqual({ keys: ["a"], hasMore: false }));
+    const keys = ["a", expect.stringMatching(/^query:x/)];
+    await vi.waitFor(async () => expect(await search()).toEqual({ keys, hasMore: false }));
     expect(await (await fetch(`${address}/metrics`)).text()).toContain('key="(db 15) *"');
     expect(await (await fetch(`${address}/metrics?keys=true`)).text()).toContain('key="(db 15) a"');
   });
