@@ -4,7 +4,7 @@
 import { DATABASE_COUNT, databaseOf } from "../../base/keys/redis-key-encoding.ts";
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import { OUTLINE } from "../../core/collections/selection.ts";
-import type { Failure, GetReply } from "../../core/messages/replies.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { METADATA_BYTES_MIN } from "../../core/shared/entry-metadata.ts";
 import { HEAD } from "../../core/store/value-head.ts";
@@ -14,7 +14,7 @@ import { type Call, callAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
 import { evictedLast } from "../keyspace/evicted-last.ts";
 import { asMaybeApplied } from "../keyspace/fan-out.ts";
-import type { Answer, Got, Keyspace, Waiter } from "../keyspace/keyspace.ts";
+import type { Answer, Got, Waiter } from "../keyspace/keyspace.ts";
 import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
@@ -110,22 +110,6 @@ function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
 }
 
 const type: KeyHandler = (call) => call.get(call.key(1), HEAD, (reply) => new Simple(typeName(reply)));
-
-/**
- * Finds a key's Redis type from its storage format. Several types share the msgpack format, so in that case
- * the value is fetched too.
- */
-export function readType(keyspace: Keyspace, key: string, done: (name: string | Failure) => void): void {
-  const settle = (answer: Answer): void =>
-    done(answer.kind === "got" ? typeName(answer) : (answer as Failure));
-  keyspace.get(key, "exists", {
-    settle(answer) {
-      const isPacked = answer.kind === "got" && answer.found && answer.format === VALUE_FORMAT.msgpack;
-      if (isPacked) keyspace.get(key, OUTLINE, { settle });
-      else settle(answer);
-    },
-  });
-}
 
 /** An OBJECT subcommand. `describe` computes the reply for an existing key. */
 function object(describe: (reply: GetReply) => Reply): KeyHandler {

@@ -2,13 +2,14 @@
 
 import { hasGrantedPrefix } from "../../base/connection/acl-grants.ts";
 import { clientKeyOf } from "../../base/keys/redis-key-encoding.ts";
+import { HEAD } from "../../core/store/value-head.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Handler } from "../calls/command-context.ts";
+import { ask } from "../keyspace/fan-out.ts";
 import { CommandError, limitReply, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf, globPrefix } from "../protocol/glob.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
-import { byteText, keyBytes, keyPrefix, unescapedKey } from "../protocol/values.ts";
-import { readType } from "./keys.ts";
+import { byteText, keyBytes, keyPrefix, typeName, unescapedKey } from "../protocol/values.ts";
 
 const COUNT_DEFAULT = 10;
 /** Upper limit on the COUNT option of SCAN. A larger COUNT is reduced to this value. */
@@ -55,10 +56,9 @@ function countOf(count: bigint): number {
 }
 
 async function keysOfType(call: Call, keys: readonly string[], wantedType: string): Promise<string[]> {
-  const types = await Promise.all(
-    keys.map((key) => new Promise((resolve) => readType(call.keyspace, key, resolve))),
-  );
-  return keys.filter((_key, index) => types[index] === wantedType && wantedType !== "none");
+  const heads = await Promise.all(keys.map((key) => ask((waiter) => call.keyspace.get(key, HEAD, waiter))));
+  const types = heads.map((head) => (head.kind === "got" && head.found ? typeName(head) : undefined));
+  return keys.filter((_key, index) => types[index] === wantedType);
 }
 
 /** Maximum keys in a KEYS reply. If more match, KEYS fails, because it would stall the node. */

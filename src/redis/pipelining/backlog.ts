@@ -98,8 +98,8 @@ export function findBatch(first: Step, followers: Iterable<Step>, rules: BatchRu
 }
 
 /**
- * Whether the write could replace an earlier one of a watched key, and otherwise adds it to `writers`. Scripts
- * with the same keys may share an event, because a rate limiter's would otherwise take a round each.
+ * Whether the write could replace an earlier one of a watched key; if not, adds it to `writers`. Scripts with
+ * the same keys may share an event, because a rate limiter's would otherwise take a round each.
  */
 function hidesChange(step: Step, writers: Map<string, Step>, isWatched: (key: string) => boolean): boolean {
   const keys = step.keys!; // `findBatch` has set them

@@ -43,11 +43,8 @@ export class BatchKeyspace implements Keyspace {
 
   write(key: string, change: Change, waiter: Waiter): void {
     const { view } = this.#services.keyspace;
-    if (
-      change.type !== "commit" ||
-      !change.items.some(({ isRead }) => isRead) ||
-      !view.allSpeak(PROTOCOL_3)
-    ) {
+    const hasReads = change.type === "commit" && change.items.some(({ isRead }) => isRead);
+    if (!hasReads || !view.allSpeak(PROTOCOL_3)) {
       this.#guarded.write(key, change, waiter);
       return;
     }
