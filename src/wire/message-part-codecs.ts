@@ -5,6 +5,7 @@ import type { ErrorCode } from "../base/errors.ts";
 import type { AbsenceCause } from "../core/messages/eviction-notices.ts";
 import {
   DECIDED_OPERATIONS_MAX,
+  LIST_CALLS_MAX,
   MEMBERS_MAX,
   PULLED_RECORDS_MAX,
   RATE_LIMIT_CALLS_MAX,
@@ -41,6 +42,8 @@ import type {
   CollectionEdit,
   Condition,
   Entry,
+  Keeping,
+  ListedCall,
   RateLimitChange,
   ReadMode,
   ReadScope,
@@ -48,6 +51,7 @@ import type {
   ValueFormat,
   WriteMode,
 } from "../core/messages/values.ts";
+import { isListable } from "../core/replica/compute-write-effect.ts";
 import { plainEntry } from "../core/store/entry.ts";
 import type { PackedEntry } from "../core/store/packed-entry.ts";
 import { RecordReader } from "../core/store/packed-records.ts";
@@ -277,6 +281,7 @@ export const change: Field<Change> = {
     if (value.type === "edit") return [10, changeEdit.pack(value)];
     if (value.type === "reserve") return [11, changeReserve.pack(value)];
     if (value.type === "rateLimit") return [14, changeRateLimit.pack(value)];
+    if (value.type === "list") return [15, listedCalls.pack(value.calls)];
     if (value.wantsExpiry)
       return [13, [value.by, value.ttlMs, value.isPinned === true, value.metadata ?? null]];
     const { metadata } = value;
@@ -303,6 +308,7 @@ export const change: Field<Change> = {
     if (raw[0] === 10) return { type: "edit", ...changeEdit.parse(raw[1]) };
     if (raw[0] === 11) return { type: "reserve", ...changeReserve.parse(raw[1]) };
     if (raw[0] === 14) return { type: "rateLimit", ...changeRateLimit.parse(raw[1]) };
+    if (raw[0] === 15) return { type: "list", calls: listedCalls.parse(raw[1]) };
     check(raw[0] === 1 && raw[1] === null, "a known change");
     return { type: "delete" };
   },
@@ -310,6 +316,7 @@ export const change: Field<Change> = {
     if (value.type === "set") changeSet.weigh?.(value, cost);
     else if (value.type === "put") changePut.weigh?.(value, cost);
     else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
+    else if (value.type === "list") listedCalls.weigh?.(value.calls, cost);
     else if (value.type === "edit") changeEdit.weigh?.(value, cost);
     else if (value.type === "rateLimit") changeRateLimit.weigh?.(value, cost);
     else if (value.type === "increment" && value.metadata !== undefined) bytes.weigh?.(value.metadata, cost);
@@ -317,11 +324,62 @@ export const change: Field<Change> = {
   },
 };
 
+const listedChange: Field<Change> = {
+  ...change,
+  parse(raw) {
+    const parsed = change.parse(raw);
+    check(isListable(parsed), "a change that a list may have");
+    return parsed;
+  },
+  weigh(value, cost) {
+    // Outside a list, the bound for a whole message covers the type and the fields of a fixed size.
+    cost.bytes += 32;
+    cost.items += 7;
+    change.weigh?.(value, cost);
+  },
+};
+const keeping = struct<Keeping>({
+  keepsStale: bool,
+  keepsTags: bool,
+  keepsPinned: bool,
+  keepsEvictLast: bool,
+  staleMs: millis,
+});
+const listedCall = struct<Required<ListedCall>>({
+  read: optional(struct<NonNullable<ListedCall["read"]>>({ want, select: value })),
+  change: optional(listedChange),
+  keeping: optional(keeping),
+});
+const listedCalls = list<ListedCall>(listedCall, LIST_CALLS_MAX);
+
+/** A struct that is followed by the results of a list of calls, if it has any. */
+function withResults<T extends { readonly results?: Uint8Array }>(own: Field<T>, at: number): Field<T> {
+  return {
+    pack(record) {
+      const packed = own.pack(record) as unknown[];
+      if (record.results === undefined) return packed;
+      while (packed.length < at) packed.push(null);
+      return [...packed, record.results];
+    },
+    parse(raw) {
+      const [record, results] = [own.parse(raw), (raw as unknown[])[at]];
+      return results instanceof Uint8Array ? { ...record, results } : record;
+    },
+    weigh(record, cost) {
+      own.weigh?.(record, cost);
+      if (record.results !== undefined) bytes.weigh?.(record.results, cost);
+    },
+  };
+}
+
 /** The fields that identify one attempt of a client's write, in wire order. */
 export const operation = { opClient: count, opSeq: count, attempt: uint32 };
-export const decidedOperation = struct<DecidedOperation>({ ...operation, number: finite });
+export const decidedOperation = withResults<DecidedOperation>(
+  struct<Omit<DecidedOperation, "results">>({ ...operation, number: finite }),
+  4,
+);
 export const repeatedOperation = struct<RepeatedOperation>(operation);
-export const rememberedOperation = struct<Omit<RememberedOperation, "isDecided">>({
+export const rememberedOperation = struct<Omit<RememberedOperation, "isDecided" | "results">>({
   version: count,
   number: finite,
 });
@@ -341,7 +399,7 @@ const historyRecord: Field<RememberedOperation> = {
 };
 
 export const writeHistory = struct<WriteHistory>({
-  writes: list(list(historyRecord, STORED_VERSIONS_MAX), 1 + DECIDED_OPERATIONS_MAX),
+  writes: list(list(withResults(historyRecord, 3), STORED_VERSIONS_MAX), 1 + DECIDED_OPERATIONS_MAX),
   sinceVersion: count,
   copiedVersion: count,
   previousRingId: ringIdOrNone,

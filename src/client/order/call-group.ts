@@ -1,98 +1,154 @@
-// Picks the waiting calls that a write takes along, and connects their combined write to the cluster.
+// The calls of a key wait for each other, so a popular key would get one write per round trip. Instead, the
+// write whose turn has come takes the calls behind it along, as one list (`core/write/apply-list.ts`). They
+// take effect at one instant, so their order holds for other clients too.
 
-import { type CommandClass, type Grants, mayUseKey } from "../../base/connection/acl-grants.ts";
+import type { Grants } from "../../base/connection/acl-grants.ts";
+import { CacheError } from "../../base/errors.ts";
+import { slotOfKey } from "../../base/hashing/hash.ts";
+import { LIST_BYTES_MAX, LIST_CALLS_MAX } from "../../core/messages/limits.ts";
+import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import type { CallReply } from "../core/contract/state-machine-types.ts";
+import { type CallList, DELETE, type ListedCall, WRITE_MODES } from "../../core/messages/values.ts";
+import { isListable, listedBytes, needsRecordedResult } from "../../core/replica/compute-write-effect.ts";
+import { forbiddenCall } from "../../core/requests/permissions.ts";
+import { HEAD } from "../../core/store/value-head.ts";
+import { parseResults } from "../../core/write/list-results.ts";
 import type { EntryTags } from "../core/order/call-order.ts";
 import { isRemoval } from "../core/order/failed-removals.ts";
-import type { Step } from "../core/order/step.ts";
+import { tagsIn, usesVersion } from "../core/order/step.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
-import { combine, isCombinable } from "./combined-write.ts";
+import type { CallResult } from "../driver/waiters.ts";
 import type { OrderedCall } from "./ordered-call.ts";
 
-/** The most calls in one write, which bounds the work of a single step. The next write takes the others. */
-const GROUP_CALLS_MAX = 4_096;
-/** The share of its timeout that a call may lose by sharing a write with a delete. */
+/** The share of its timeout that a call may lose by being in a list. */
 const LOST_SHARE_MAX = 1 / 4;
+const TAKE: ListedCall = { read: { want: "value", select: undefined }, change: DELETE, keeping: undefined };
+const NO_VALUE = new Uint8Array(0);
 
 export interface Group {
   /** The write, and the calls behind it. */
   readonly calls: readonly OrderedCall[];
-  /** Resolves to the replies of the first calls. With none, they must run one by one. */
-  run(): Promise<readonly CallReply[]>;
+  /** Resolves to the results of the first calls. With none, the first must run by itself. */
+  run(): Promise<readonly CallResult[]>;
 }
 
 export interface GroupPorts {
   readonly driver: ClientDriver;
+  /** Whether no invalidation or clear must come before the call, given the entry's tags. */
   isClear(call: OrderedCall, entryTags: EntryTags): boolean;
   deadlineOf(call: OrderedCall): number;
 }
 
 /** Returns `undefined` if the call runs by itself. */
-export function groupBehind(
-  first: OrderedCall,
-  { driver, isClear, deadlineOf }: GroupPorts,
-): Group | undefined {
-  const { step } = first;
-  const { grants } = driver;
-  if ((step.kind !== "write" && step.kind !== "take") || !mayJoin(first, grants)) return undefined;
-  const { key, write } = step;
-  // A write with a delete ends by that call's deadline: later it could remove what followed the error.
-  const endMsOf = (call: OrderedCall): number =>
-    isRemoval(call.step) ? deadlineOf(call) : Number.POSITIVE_INFINITY;
-  const leastMsOf = (call: OrderedCall): number => deadlineOf(call) - LOST_SHARE_MAX * call.timeoutMs;
-  let [endMs, leastMs] = [endMsOf(first), leastMsOf(first)];
-  const calls = [first];
-  for (
-    let next = first.ticket.after;
-    next?.isWanted === true && calls.length < GROUP_CALLS_MAX;
-    next = next.after
-  ) {
-    const { call } = next;
-    if (!mayJoin(call, grants) || ("write" in call.step && call.step.write !== write)) break;
-    endMs = Math.min(endMs, endMsOf(call));
-    leastMs = Math.max(leastMs, leastMsOf(call));
-    if (endMs < leastMs) break;
-    calls.push(call);
+export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | undefined {
+  const { driver, isClear, deadlineOf } = ports;
+  if (!first.isWrite || !driver.core.allSpeak(PROTOCOL_3)) return undefined;
+  const bytesMax = Math.min(LIST_BYTES_MAX, driver.core.view.valueBytesMax);
+  const strength = strengthOf(first, driver);
+  const calls: OrderedCall[] = [];
+  const listed: ListedCall[] = [];
+  let [endMs, leastMs, bytes] = [Number.POSITIVE_INFINITY, 0, 0];
+  for (let next: OrderedCall | undefined = first; next?.ticket.isWanted; next = next.ticket.after?.call) {
+    const own = listedOf(next, driver.grants);
+    const ownStrength = next.isWrite ? strengthOf(next, driver) : strength;
+    if (own === undefined || ownStrength > strength || (next !== first && !isClear(next, []))) break;
+    // A list with a delete ends by that call's deadline: later it could remove what followed the error.
+    if (isRemoval(next.step)) endMs = Math.min(endMs, deadlineOf(next));
+    // A weaker write may succeed where the first cannot, and must then have its time.
+    const untilMs = deadlineOf(next) - LOST_SHARE_MAX * next.timeoutMs;
+    if (ownStrength < strength && untilMs > deadlineOf(first)) break;
+    leastMs = Math.max(leastMs, untilMs);
+    const replaced = isPlainSet(own) && isPlainSet(listed.at(-1)) ? listedBytes(listed.at(-1)!) : 0;
+    if (endMs < leastMs || bytes - replaced >= bytesMax || calls.length === LIST_CALLS_MAX) break;
+    bytes += listedBytes(own) - replaced;
+    if (bytes > driver.core.view.valueBytesMax) break;
+    calls.push(next);
+    listed.push(own);
   }
-  if (calls.length === 1) return undefined;
+  if (calls.length < 2) return undefined;
+  const list = { type: "list", calls: listed } as const;
+  return { calls, run: () => send(list, calls, ports) };
+}
 
-  // A call whose time is up fails by itself, and the write goes on for the others.
+async function send(
+  list: CallList,
+  calls: readonly OrderedCall[],
+  { driver, isClear, deadlineOf }: GroupPorts,
+): Promise<readonly CallResult[]> {
+  const first = calls[0]!; // a group has a write
+  const { key } = first.ticket;
+  // A call whose time is up fails by itself, and the list goes on for the others.
   const limits = (): CallLimits => ({
-    deadlineMs: Math.min(Math.max(...calls.map(deadlineOf)), ...calls.map(endMsOf)),
+    deadlineMs: Math.min(
+      Math.max(...calls.map(deadlineOf)),
+      ...calls.filter(({ step }) => isRemoval(step)).map(deadlineOf),
+    ),
     isSubCall: true,
     priority: calls.every(({ priority }) => priority === "bulk") ? "bulk" : "single",
     isPatient: calls.every(({ isPatient }) => isPatient === true),
   });
-  const isAsync = (write ?? driver.core.view.defaultWrite) === "async";
-  const read = {
-    kind: "get",
-    key,
-    want: "entry",
-    read: isAsync ? "one" : "quorum",
-    skipsNear: true,
-  } as const;
-  const combination = combine(
-    calls.map((call) => call.step),
-    {
-      isClear: (index, entryTags) => isClear(calls[index]!, entryTags),
-      read: (select) => driver.call({ ...read, ...(select && { select }) }, limits()) as Promise<GetReply>,
-      write: (change) => driver.call({ kind: "write", key, change, write }, limits()),
-      wallMs: driver.wallMs,
-    },
+  const endFor = (held: EntryTags): number | undefined => {
+    let tags = held;
+    for (const [index, call] of calls.entries()) {
+      if (index > 0 && !isClear(call, tags)) return index;
+      // Later calls may find the tags that this one attaches.
+      if (call.ticket.tags.length > 0) tags &&= [...new Set([...tags, ...call.ticket.tags])];
+    }
+    return undefined;
+  };
+  // Only the entry's tags show that an invalidation between the calls does not concern it.
+  const head = { kind: "get", key, want: "entry", select: HEAD, skipsNear: true } as const;
+  const tags = (): Promise<EntryTags> =>
+    (driver.call(head, limits()) as Promise<GetReply>).then(tagsIn, () => undefined);
+  const sent = list.calls.slice(0, endFor(undefined) && endFor(await tags()));
+  const change = { ...list, calls: sent.map((call, index) => withoutUnreadValue(call, sent[index + 1])) };
+  const write = WRITE_MODES[strengthOf(first, driver)];
+  const reply = await driver.call({ kind: "write", key, change, write }, limits());
+  const results = reply.kind === "written" && reply.results ? parseResults(reply.results) : undefined;
+  if (results === undefined || results.length > sent.length)
+    throw new CacheError("ERR_PROTOCOL", "A node sent malformed results", { applied: "maybe" });
+  return results.map((result) =>
+    result.kind === "failed"
+      ? new CacheError(result.code, result.message, { details: { slot: slotOfKey(key) }, applied: "no" })
+      : result,
   );
-  if (combination === undefined) return undefined;
-  calls.length = combination.count;
-  return { calls, run: combination.run };
 }
 
-function mayJoin({ step, task, mustRunAlone, ticket }: OrderedCall, grants: Grants | undefined): boolean {
-  if (mustRunAlone || !isCombinable(step) || (task !== undefined && step.kind !== "take")) return false;
-  // A node must see each call that it forbids.
-  return grants === undefined || classesOf(step).every((each) => mayUseKey(grants, each, ticket.key));
+/** The call as a part of a list; `undefined` if it cannot be one. */
+function listedOf(call: OrderedCall, grants: Grants | undefined): ListedCall | undefined {
+  const listed = call.mustRunAlone ? undefined : describe(call);
+  // A node must see each call that it forbids by itself.
+  return listed && (!grants || forbiddenCall(listed, call.ticket.key, grants) === undefined)
+    ? listed
+    : undefined;
 }
 
-function classesOf(step: Step): readonly CommandClass[] {
-  if (step.kind === "write") return [step.change.type === "delete" ? "delete" : "write"];
-  return step.kind === "take" ? ["read", "delete"] : ["read"];
+function describe({ step, task }: OrderedCall): ListedCall | undefined {
+  if (step.kind === "take") return TAKE;
+  if (step.kind === "write" && (task !== undefined || !isListable(step.change)))
+    return step.listed && { read: undefined, ...step.listed };
+  if (step.kind === "write") return { read: undefined, change: step.change, keeping: undefined };
+  if (step.kind !== "get" || task !== undefined) return undefined;
+  const want = step.get.want === "entry" && !usesVersion(step) ? "value" : step.get.want;
+  return { read: { want, select: step.select }, change: undefined, keeping: undefined };
+}
+
+/** The index of a write's mode in `WRITE_MODES`. A list has the mode of its first call. */
+function strengthOf({ step }: OrderedCall, { core }: ClientDriver): number {
+  const mode = ("write" in step ? step.write : undefined) ?? core.view.defaultWrite;
+  const isRecorded = step.kind === "write" && needsRecordedResult(step.change);
+  return WRITE_MODES.indexOf(mode === "async" && isRecorded ? "quorum" : mode);
+}
+
+function isPlainSet(
+  call: ListedCall | undefined,
+): call is ListedCall & { change: Extract<ListedCall["change"], { type: "set" }> } {
+  return call?.change?.type === "set" && call.change.condition === "none" && call.keeping === undefined;
+}
+
+/** A value that the next call replaces need not be sent. */
+function withoutUnreadValue(call: ListedCall, next: ListedCall | undefined): ListedCall {
+  return isPlainSet(call) && isPlainSet(next)
+    ? { ...call, change: { ...call.change, value: NO_VALUE } }
+    : call;
 }

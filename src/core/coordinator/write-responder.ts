@@ -6,17 +6,19 @@ import type { Slot } from "../../base/ids.ts";
 import { areInvariantsChecked, invariant } from "../../base/invariants.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { BEGUN_UNKNOWN } from "../messages/special-values.ts";
-import { wantsExpiry } from "../messages/values.ts";
+import { type Change, wantsExpiry } from "../messages/values.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import { isUnapplied } from "../replica/compute-write-effect.ts";
 import { tagsIn } from "../replica/derived-writes.ts";
+import { UNPROPOSED } from "../replica/kept-results.ts";
 import { freshUntil } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { isLive, isPrepared } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
 import { AllReplicasCheck, needsAllReplicasCheck } from "../write/all-replicas-check.ts";
+import { resultsAlone } from "../write/apply-write-batch.ts";
 import { InFlightWrites, type RunningWrite } from "../write/in-flight-writes.ts";
 import { failure, REASONS, type WriteResult } from "../write/write-result.ts";
 import type { WriteRunner } from "./write-runner.ts";
@@ -28,6 +30,15 @@ const REPEATS_MAX = 64;
 const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true));
 
 const NOT_ON_ALL = Object.freeze(failure("ERR_TIMEOUT", REASONS.notAcknowledged, true));
+
+const RESULTS_LOST = Object.freeze({
+  ...failure(
+    "ERR_TIMEOUT",
+    "The write may have been applied, and the replicas that had its result are gone",
+    true,
+  ),
+  elsewhere: false,
+});
 
 /** Tracks each write from its start to its reply, and joins retries to it. */
 export class WriteResponder {
@@ -73,10 +84,15 @@ export class WriteResponder {
     };
     this.#running.add(running);
     const { change } = request;
-    // A proposer lists the tags of a conditional write, whose base it knows.
-    if ((change.type === "set" || change.type === "put") && change.condition === "none")
-      this.#context.tagChanges.began(running, tagsIn(change));
+    if (change.type !== "list") this.#noteTags(running, change);
+    else for (const call of change.calls) this.#noteTags(running, call.change);
     this.#runner.run(running, now);
+  }
+
+  /** A proposer lists the tags of a conditional write, whose base it knows. */
+  #noteTags(running: RunningWrite, change: Change | undefined): void {
+    if ((change?.type === "set" || change?.type === "put") && change.condition === "none")
+      this.#context.tagChanges.began(running, tagsIn(change));
   }
 
   /**
@@ -104,7 +120,8 @@ export class WriteResponder {
 
   #answer(running: RunningWrite, written: WriteResult, now: Now): void {
     const needsLease = written.status === "ok" && running.request.write !== "async";
-    const result = needsLease && !this.#requestContext.state.hasLease(now) ? LEASE_OUTLIVED : written;
+    const isOutlived = needsLease && !this.#requestContext.state.hasLease(now);
+    const result = isOutlived ? LEASE_OUTLIVED : this.#withResults(running.request, written, now);
     if (areInvariantsChecked()) {
       const { opClient, opSeq } = running.request;
       invariant(this.#running.find(opClient, opSeq) === running, "a write to be answered once");
@@ -128,6 +145,17 @@ export class WriteResponder {
     if (isOpen) this.coordinate(latest.request, slot, latest.replyTo, now);
   }
 
+  /** Adds the results of a list that an earlier attempt has applied, or that needed no proposal. */
+  #withResults(request: WriteRequest, written: WriteResult, { wallMs }: Now): WriteResult {
+    const { change, write } = request;
+    if (change.type !== "list" || written.status !== "ok" || written.results !== undefined) return written;
+    const kept = this.#context.acceptor.results;
+    const results =
+      kept.find(request, Number(written.outcome)) ??
+      (write === "async" ? (kept.find(request, UNPROPOSED) ?? resultsAlone(request, wallMs)) : undefined);
+    return results === undefined ? RESULTS_LOST : { ...written, outcome: true, results };
+  }
+
   /** When the local copy of a counter expires; `undefined` if it is not live. */
   #expiryOf(key: string, now: Now): number | undefined {
     const held = this.#context.store.peek(slotOfKey(key), key, HEAD);
@@ -142,13 +170,15 @@ export class WriteResponder {
     const { replies } = this.#requestContext;
     if (result.status === "ok") {
       const { id } = replyTo;
-      const { outcome } = result;
+      const { outcome, results } = result;
       const expiresAt = wantsExpiry(request.change) ? this.#expiryOf(request.key, now) : undefined;
       replies.send(
         replyTo,
-        expiresAt === undefined
-          ? { kind: "written", id, outcome }
-          : { kind: "written", id, outcome, expiresAt },
+        results !== undefined
+          ? { kind: "written", id, outcome, results }
+          : expiresAt === undefined
+            ? { kind: "written", id, outcome }
+            : { kind: "written", id, outcome, expiresAt },
       );
       return;
     }

@@ -39,16 +39,22 @@ const ADDED: Additions = {
   replicate: ({ patch }) => patch !== undefined,
   pulledSlots: ({ outcomes, deltas }) => deltas !== undefined || outcomes.includes("large"),
   promised: ({ history, entry }) =>
-    history?.writes.flat().some(({ isDecided }) => isDecided) === true || isPartialIntent(entry),
+    history?.writes.flat().some(({ isDecided, results }) => isDecided || results) === true ||
+    isPartialIntent(entry),
 
   readReply: ({ entry }) => isPartialIntent(entry),
-  decide: ({ entry, basis, patch }) => (basis === "again" && patch !== undefined) || isPartialIntent(entry),
+  decide: ({ entry, basis, patch, operations }) =>
+    (basis === "again" && patch !== undefined) ||
+    isPartialIntent(entry) ||
+    operations.some(({ results }) => results),
 
   // A node of the previous release would drop the tags of a counter or collection that it creates.
-  write: ({ change }) => storesLongHeader(change),
+  write: ({ change }) => storesLongHeader(change) || change.type === "list",
+  written: ({ results }) => results !== undefined,
+  forwarded: ({ reply }) => !isInProtocol(reply, PROTOCOL_MIN),
   forward: ({ request }) =>
     request.kind === "write" &&
-    (storesLongHeader(request.change) || revisionIn(request.change) !== undefined),
+    (!isInProtocol(request, PROTOCOL_MIN) || revisionIn(request.change) !== undefined),
 };
 
 /**

@@ -7,6 +7,8 @@ import { asciiText, utf8Bytes } from "../../base/text/utf8.ts";
 import {
   type Change,
   type Entry,
+  hasChange,
+  type ListedCall,
   type Outcome,
   type RateLimitChange,
   VALUE_FORMAT,
@@ -18,6 +20,7 @@ import {
   dataVersionOf,
   EVICTED_LAST_HEADER,
   hasMetadata,
+  isLock,
   isNegativeOrPlaceholder,
   keptUntil,
   withMetadataOf,
@@ -29,7 +32,7 @@ import { preparedOver } from "../store/write-intents.ts";
 
 /** The effect of a write request: `keep` changes nothing, `write` stores a value, `refuse` is an error. */
 export type Decision =
-  | { readonly type: "keep"; readonly outcome: Outcome }
+  | { readonly type: "keep"; readonly outcome: Outcome; readonly results?: Uint8Array }
   | {
       readonly type: "write";
       readonly outcome: Outcome;
@@ -66,8 +69,21 @@ export function currentFor<Held extends Current>(
 /** The total size of the values in a write, in bytes. */
 export function changeBytes(change: Change): number {
   if (change.type === "commit") return change.items.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+  if (change.type === "list") return change.calls.reduce((sum, call) => sum + listedBytes(call), 0);
   if (change.type === "edit") return change.members.length;
   return "value" in change ? (change.value?.length ?? 0) : 0;
+}
+
+export function listedBytes({ read, change }: ListedCall): number {
+  const metadata = change !== undefined && "metadata" in change ? change.metadata : undefined;
+  return (read?.select?.length ?? 0) + (metadata?.length ?? 0) + (change ? changeBytes(change) : 0);
+}
+
+/** Whether the change may be in a list. Locks, loads and transactions have checks of their own. */
+export function isListable(change: Change): boolean {
+  if (change.type === "set") return change.wantsVersion !== true && !isLock(change);
+  if (change.type === "put") return change.value === undefined;
+  return change.type !== "commit" && change.type !== "reserve" && change.type !== "list";
 }
 
 /** Whether the write depends on the key's current value. */
@@ -114,9 +130,10 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
     }
     case "commit":
     case "edit":
+    case "list":
     case "reserve":
-      // Commits, collection edits and key reservations are handled elsewhere: in `commit-coordinator.ts`,
-      // `collection-edits.ts` and `key-queues.ts`.
+      // These are handled in `commit-coordinator.ts`, `collection-edits.ts`, `apply-list.ts` and
+      // `key-queues.ts`.
       return KEEP;
     default:
       return assertNever(change);
@@ -201,7 +218,11 @@ export function isUnapplied(change: Change, outcome: Outcome): boolean {
 }
 
 /** Whether the write's result cannot be derived from its entry, so that only Paxos can tell it to a retry. */
-export function needsRecordedResult({ type }: Change): boolean {
+export function needsRecordedResult(change: Change): boolean {
+  return hasChange(change, isRecorded);
+}
+
+function isRecorded({ type }: Change): boolean {
   return type === "edit" || type === "rateLimit";
 }
 
@@ -240,6 +261,6 @@ export function rememberedOfAny(entry: Entry): number {
 /** Rebuilds the reply to a retried write from the results that replicas recorded (0 where one has none). */
 export function outcomeOf(change: Change, remembered: readonly number[]): Outcome {
   const number = remembered.find((each) => each !== 0) ?? 0;
-  if (change.type === "increment" || needsRecordedResult(change)) return number;
+  if (change.type === "increment" || change.type === "list" || isRecorded(change)) return number;
   return change.type !== "delete" || number !== FOUND_NOTHING;
 }

@@ -10,7 +10,7 @@ import {
 } from "../../base/connection/acl-grants.ts";
 import type { InvalidateRequest, ScanRequest, WriteRequest } from "../messages/requests.ts";
 import type { PollRequest } from "../messages/subscriptions.ts";
-import type { Change, TransactionItem } from "../messages/values.ts";
+import type { Change, ListedCall, TransactionItem } from "../messages/values.ts";
 
 /** Maximum characters of a key that are shown in a denial message. */
 const KEY_SHOWN_MAX = 64;
@@ -27,12 +27,20 @@ export const readKey: PermissionCheck<{ readonly key: string }> = ({ key }, gran
   onKey("read", key, grants);
 
 export const writeKeys: PermissionCheck<WriteRequest> = ({ change, key }, grants) => {
+  if (change.type === "list")
+    return change.calls
+      .map((call) => forbiddenCall(call, key, grants))
+      .find((objection) => objection !== undefined);
   if (change.type !== "commit") return onKey(classOf(change), key, grants);
   // Check every key that the transaction writes. `request.key` needs no permission: it is the internal
   // key that stores the transaction's outcome.
   const objections = change.items.map((item) => onKey(classOfItem(item), item.key, grants));
   return objections.find((objection) => objection !== undefined);
 };
+
+export function forbiddenCall({ read, change }: ListedCall, key: string, grants: Grants): string | undefined {
+  return (read && onKey("read", key, grants)) ?? (change && onKey(classOf(change), key, grants));
+}
 
 export const listKeys: PermissionCheck<Pick<ScanRequest, "prefix">> = ({ prefix }, grants) => {
   // Require a prefix that the user may read. Filtering the results is not enough, because the returned

@@ -5,7 +5,8 @@ import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
 import { currentFor } from "../replica/compute-write-effect.ts";
 import { preparedOver, repacked, revisionIn } from "../store/write-intents.ts";
-import { type AppliedBatch, applyBatch, type DecisionInputs } from "./apply-write-batch.ts";
+import { type AppliedBatch, applyBatch } from "./apply-write-batch.ts";
+import type { DecisionInputs } from "./working-entry.ts";
 
 /** @param inputs `isInPlace` says that `held` has only the head or outline of its value. */
 export function applyPrepare(

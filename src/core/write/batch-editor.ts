@@ -13,7 +13,7 @@ import {
 } from "../collections/collection-format.ts";
 import type { CollectionLimits } from "../collections/collection-limits.ts";
 import { patchOf } from "../collections/collection-patch.ts";
-import { type OpenCollection, outlineOf, wholeValueOf } from "../collections/open-collection.ts";
+import { type OpenCollection, outlineOf, selectedOf, wholeValueOf } from "../collections/open-collection.ts";
 import { type CollectionEdit, VALUE_FORMAT } from "../messages/values.ts";
 import { type Current, type Decision, instantAfter } from "../replica/compute-write-effect.ts";
 import { bareValue, keptUntil, withMetadataOf } from "../shared/entry-metadata.ts";
@@ -26,13 +26,14 @@ export interface EditedValue {
 }
 
 export class BatchEditor {
-  readonly #limits: CollectionLimits;
+  readonly #limitsOf: () => CollectionLimits;
+  #limits: CollectionLimits | undefined;
   readonly #stored: OpenCollection | undefined;
   #open: OpenCollection | undefined;
 
   /** @param stored The store's collection. The caller must call {@link finish} before the store is used. */
-  constructor({ bytesMax, membersMax }: CollectionLimits, stored?: OpenCollection) {
-    this.#limits = { bytesMax, membersMax, editMembersMax: EDIT_MEMBERS_MAX };
+  constructor(limits: () => CollectionLimits, stored?: OpenCollection) {
+    this.#limitsOf = limits;
     this.#stored = stored;
     this.#open = stored;
     stored?.collection.begin();
@@ -48,6 +49,7 @@ export class BatchEditor {
       return refusal("ERR_WRONG_TYPE", `The key holds a value that is not a ${KIND_NAMES[kind]}`);
     const { placeholder, collection } = open;
     collection.removeExpired(wallMs);
+    this.#limits ??= { ...this.#limitsOf(), editMembersMax: EDIT_MEMBERS_MAX };
     const outcome = applyEdit(collection, edit, this.#limits);
     if (outcome === false) return { type: "keep", outcome };
     if (typeof outcome === "object") return outcome;
@@ -59,6 +61,15 @@ export class BatchEditor {
       ? keptUntil(edited, edit.ttlMs)
       : (current?.expiresAt ?? instantAfter(edit.ttlMs, wallMs));
     return { type: "write", outcome, ...edited, expiresAt };
+  }
+
+  /** The live value as the edits have left it, or with `select` that part of a collection. */
+  read(current: Current, select: Uint8Array | undefined): Uint8Array {
+    const open =
+      select !== undefined || current.value === this.#open?.placeholder ? this.#load(current) : undefined;
+    // A live entry has a value, and its collection a member.
+    if (open === undefined) return current.value!;
+    return select === undefined ? wholeValueOf(open)! : selectedOf(open, select);
   }
 
   /** Replaces `value` by the edited collection if it is the placeholder. */

@@ -14,7 +14,7 @@ import { drawVersion } from "../cluster/version-lanes.ts";
 import type { CollectionLimits } from "../collections/collection-limits.ts";
 import { DECIDED_OPERATIONS_MAX } from "../messages/limits.ts";
 import { CANCEL_RESERVATION_MS, READ_RESERVATION_MS } from "../messages/special-values.ts";
-import { isRevision } from "../messages/values.ts";
+import { type Change, isRevision } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
@@ -23,7 +23,7 @@ import { memberCountOf } from "./collection-edits.ts";
 import { type EarlyBallot, PaxosProposer } from "./paxos-proposer.ts";
 import { mayBeDone, type ProposedWrite } from "./proposed-batch.ts";
 
-/** A batch takes no further write once its edits name this many members, so that it is applied quickly. */
+/** A batch takes no further write once it has this many calls and members, so that it is applied quickly. */
 const BATCH_MEMBERS_MAX = 16_384;
 /** The longest that a client may reserve a key. If the client crashes, other writes wait this long. */
 export const RESERVATION_MS_MAX = 200;
@@ -248,10 +248,16 @@ export class KeyQueues {
       )
         break;
       (mayBeDone(this.#context, next) === isRetry ? taken : passed).push(next);
-      if (next.request.change.type === "edit") members += memberCountOf(next.request.change);
+      members += sizeOf(next.request.change);
       if (taken.length === DECIDED_OPERATIONS_MAX || members >= BATCH_MEMBERS_MAX) break;
     }
     queue.waiting = [...passed, ...waiting.slice(taken.length + passed.length)];
     return taken;
   }
+}
+
+/** The members that an edit names, or the calls of a list and their members. */
+function sizeOf(change: Change | undefined): number {
+  if (change?.type === "list") return change.calls.reduce((sum, call) => sum + 1 + sizeOf(call.change), 0);
+  return change?.type === "edit" ? memberCountOf(change) : 0;
 }

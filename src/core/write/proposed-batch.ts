@@ -6,7 +6,7 @@ import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
 import type { WriteRequest } from "../messages/requests.ts";
-import type { Change, Entry } from "../messages/values.ts";
+import { type Change, type Entry, hasChange } from "../messages/values.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { OperationId } from "../quorum/detect-applied-retry.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
@@ -96,7 +96,7 @@ export class ProposedBatch {
   }
 
   has(type: Change["type"]): boolean {
-    return this.#writes.some(({ request }) => request.change.type === type);
+    return this.#writes.some(({ request }) => hasChange(request.change, (change) => change.type === type));
   }
 
   /** @param version That of the proposal, which a single `set` may have asked for. */
@@ -115,7 +115,8 @@ export class ProposedBatch {
   propose(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
     this.#mayBeStored = true;
     const { change, opClient, opSeq, attempt } = this.#writes[0]!.request; // a proposal has a write
-    if (this.#identity === undefined && this.#writes.length === 1 && !needsRecordedResult(change))
+    const isRecorded = change.type === "list" || needsRecordedResult(change);
+    if (this.#identity === undefined && this.#writes.length === 1 && !isRecorded)
       return { opClient, opSeq, opAttempt: attempt };
     const context = this.#context;
     this.#identity ??= { operation: context.nextOperation(), ringId: context.view.ring?.id, proposals: [] };
@@ -197,7 +198,9 @@ export class ProposedBatch {
       const result = results[writes.indexOf(write)];
       assert(result !== undefined, "an outcome for each change");
       write.answer(
-        result.status === "ok" ? { status: "ok", outcome: result.outcome, isReplicated } : refusal(result),
+        result.status === "ok"
+          ? { status: "ok", outcome: result.outcome, results: result.results, isReplicated }
+          : refusal(result),
         now,
       );
     }

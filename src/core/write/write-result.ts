@@ -8,6 +8,8 @@ export type WriteResult =
   | {
       readonly status: "ok";
       readonly outcome: Outcome;
+      /** For a list: the results of its calls, unless they must be looked up (`kept-results.ts`). */
+      readonly results?: Uint8Array | undefined;
       /** Whether as many replicas as the write mode requires have just confirmed that they stored it. */
       readonly isReplicated?: boolean;
     }

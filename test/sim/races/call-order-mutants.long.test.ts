@@ -1,11 +1,15 @@
-// The model of `call-order.test.ts` must notice when a rule of the client's order is missing.
+// The model of `call-order.test.ts` and `list-checks.ts` must notice when a rule is missing.
 
 import { afterEach, expect, test, vi } from "vitest";
 import { CallOrder, type Ticket } from "../../../src/client/core/order/call-order.ts";
+import { DeduplicationTable } from "../../../src/core/replica/deduplication-table.ts";
+import { KeptResults } from "../../../src/core/replica/kept-results.ts";
+import { WorkingEntry } from "../../../src/core/write/working-entry.ts";
 import { runProgram } from "../../support/call-order-model.ts";
 import { sleep } from "../virtual/timers.ts";
 import { prngFor } from "../world/randomness.ts";
 import { startScene } from "./client-scene.ts";
+import { CALLS, checkLostReply, checkPair, checkVersions } from "./list-checks.ts";
 
 const PROGRAMS_MAX = 40;
 const { enter } = CallOrder.prototype;
@@ -49,3 +53,52 @@ test.each(Object.entries(MUTANTS))("the model of call order catches the mutant %
 
   expect(problems).not.toEqual([]);
 });
+
+const { apply } = WorkingEntry.prototype;
+const { keep } = KeptResults.prototype;
+
+/** Changes the working entry after each write, given what it held before. */
+function afterWrites(change: (entry: WorkingEntry, before: WorkingEntry["live"]) => void): void {
+  vi.spyOn(WorkingEntry.prototype, "apply").mockImplementation(function (this: WorkingEntry, each) {
+    const before = this.live;
+    const decision = apply.call(this, each);
+    if (this.written !== undefined) change(this, before);
+    return decision;
+  });
+}
+
+const LIST_MUTANTS: Record<string, readonly [mutate: () => unknown, check: () => Promise<void>]> = {
+  "reads-of-the-stored-collection": [
+    () =>
+      vi.spyOn(WorkingEntry.prototype, "read").mockImplementation(function (this: WorkingEntry) {
+        return this.live!.value!;
+      }),
+    async () => checkPair(await startScene(), "pair", [CALLS["hash increment"], CALLS["hash getAll"]]),
+  ],
+  "writes-keep-the-version": [
+    () => afterWrites((entry, before) => Object.assign(entry.written!, { version: before?.version ?? 0 })),
+    async () => checkVersions(await startScene()),
+  ],
+  "unrecorded-lists": [
+    () => vi.spyOn(DeduplicationTable.prototype, "record").mockReturnValue(),
+    checkLostReply,
+  ],
+  "results-only-from-proposals": [
+    () =>
+      vi.spyOn(KeptResults.prototype, "keep").mockImplementation(function (this: KeptResults, list, ...rest) {
+        if ("results" in list) keep.call(this, list, ...rest);
+      }),
+    checkLostReply,
+  ],
+};
+
+test.each(Object.entries(LIST_MUTANTS))(
+  "a check of lists catches the mutant %s",
+  async (_, [mutate, check]) => {
+    await check();
+
+    mutate();
+
+    await expect(check()).rejects.toThrow();
+  },
+);

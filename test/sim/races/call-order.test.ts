@@ -37,46 +37,7 @@ test.each(times(ROUNDS, (index) => FIRST_SEED + index))(
 );
 
 describe("a popular key", () => {
-  const MIXES: Record<string, readonly ((cache: Cache, n: number) => Promise<unknown>)[]> = {
-    "set, get and delete": [(c, n) => c.set("k", n), (c) => c.get("k"), (c) => c.delete("k")],
-    "delete and get": [(c) => c.delete("k"), (c) => c.get("k")],
-    "set and getEntry": [(c, n) => c.set("k", n), (c) => c.getEntry("k")],
-    "increment and get": [(c) => c.increment("k"), (c) => c.get("k")],
-    "increment up and down, and touch": [
-      (c) => c.increment("k"),
-      (c) => c.increment("k", -1),
-      (c) => c.touch("k", "1h"),
-    ],
-    "rate limits of several costs": [(c, n) => c.rateLimit("k", { limit: 500, per: "1m", cost: n % 3 })],
-    "ifAbsent and take": [(c, n) => c.set("k", n, { ifAbsent: true }), (c) => c.take("k")],
-    "calls that empty a set and fill it again": [
-      (c) => c.setOf("k").add("m"),
-      (c) => c.setOf("k").size(),
-      (c) => c.setOf("k").delete("m"),
-    ],
-    "hash calls": [
-      (c, n) => c.hash("k").set(`f${n % 50}`, n),
-      (c) => c.hash("k").increment("n"),
-      (c) => c.hash("k").getAll(),
-    ],
-  };
-
-  test.each(Object.keys(MIXES))("takes 600 calls in the time of 20 when they are %s", async (name) => {
-    const { own, msOf } = await startScene();
-    const calls = MIXES[name]!;
-    const make = (cache: Cache, n: number) => calls[n % calls.length]!(cache, n);
-
-    const serialMs = await own((cache) =>
-      msOf(async () => {
-        for (let n = 0; n < 20; n++) await make(cache, n);
-      }),
-    );
-    const burstMs = await own((cache) => msOf(() => Promise.all(times(600, (n) => make(cache, n)))));
-
-    expect(burstMs).toBeLessThan(serialMs);
-  });
-
-  test("counts each increment of a large sorted set's members once when two clients combine theirs", async () => {
+  test("counts each increment of a large sorted set's members once when two clients send lists", async () => {
     const { own, other } = await startScene();
     await own((cache) =>
       cache.sortedSet("k").add(times(3_000, (n) => ({ member: `m${n}`, score: n + 1_000 }))),
@@ -99,21 +60,7 @@ describe("a popular key", () => {
     ]);
   });
 
-  test("gives getEntry a version that matches only for the last of several combined sets", async () => {
-    const { own } = await startScene();
-
-    const matches = await own(async (cache) => {
-      const pairs = times(5, (n) => Promise.all([cache.set("k", n), cache.getEntry("k")]));
-      const results = [];
-      for (const [, entry] of await Promise.all(pairs))
-        results.push(await cache.set("k", entry!.value, { ifVersion: entry!.version }));
-      return results;
-    });
-
-    expect(matches).toEqual([false, false, false, false, true]);
-  });
-
-  test("fails only the increments that overflow when their sum does", async () => {
+  test("fails only the increments of a list that overflow", async () => {
     const { own } = await startScene();
 
     const results = await own((cache) => {

@@ -6,11 +6,17 @@ import { SimulatedApplication } from "../virtual/application.ts";
 import { advance, complete, seedRandomness } from "../virtual/runtime.ts";
 import { prngFor } from "../world/randomness.ts";
 import { WIRE_CODEC } from "../world/subjects.ts";
-import { World } from "../world/world.ts";
+import { World, type WorldOptions } from "../world/world.ts";
 
-export async function startScene({ seed = 1, nodes = 3 } = {}) {
+export type Scene = Awaited<ReturnType<typeof startScene>>;
+
+export async function startScene({
+  seed = 1,
+  nodes = 3,
+  ...more
+}: Partial<WorldOptions> & { readonly nodes?: number } = {}) {
   seedRandomness(prngFor(seed, "library"));
-  const world = new World({ seed, hashes: await loadHashes(), codec: WIRE_CODEC, isFull: false });
+  const world = new World({ seed, hashes: await loadHashes(), codec: WIRE_CODEC, isFull: false, ...more });
   world.bootCluster(nodes);
   const clientOf = (name: string) => {
     const application = new SimulatedApplication(name, world);

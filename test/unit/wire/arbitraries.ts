@@ -9,6 +9,7 @@ import type { Message, PeerMessage } from "../../../src/core/messages/message.ts
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import type { Change, Entry, ValueFormat } from "../../../src/core/messages/values.ts";
+import { isListable } from "../../../src/core/replica/compute-write-effect.ts";
 import { packEntries } from "../../../src/core/store/packed-records.ts";
 
 const MAX = Number.MAX_SAFE_INTEGER;
@@ -72,7 +73,7 @@ const set = {
   condition: fc.constantFrom("none" as const, "absent", "present", "version"),
   ifVersion: count,
 };
-const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
+const singleChange: fc.Arbitrary<Change> = fc.oneof(
   fc.record(set),
   fc.record({ ...set, wantsVersion: fc.constant(true as const) }),
   fc.constant({ type: "delete" as const }),
@@ -147,6 +148,28 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
       { maxLength: 5 },
     ),
   }),
+);
+
+const maybe = <T>(arbitrary: fc.Arbitrary<T>) => fc.option(arbitrary, { nil: undefined, freq: 2 });
+const flag = fc.boolean();
+const listedCall = fc.record({
+  read: maybe(
+    fc.record({ want: fc.constantFrom("value" as const, "entry", "exists"), select: maybe(bytes) }),
+  ),
+  change: maybe(singleChange.filter(isListable)),
+  keeping: maybe(
+    fc.record({
+      keepsStale: flag,
+      keepsTags: flag,
+      keepsPinned: flag,
+      keepsEvictLast: flag,
+      staleMs: millis,
+    }),
+  ),
+});
+const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
+  { arbitrary: singleChange, weight: 9 },
+  fc.record({ type: fc.constant("list" as const), calls: fc.array(listedCall) }),
 );
 
 const role = fc.constantFrom("entering", "moving", "leaving", "dead");
@@ -243,7 +266,10 @@ const got = fc.record({
   version: count,
   expiresAt: millis,
 });
-const written = fc.record({ kind: kind("written"), id, outcome });
+const written = fc.record(
+  { kind: kind("written"), id, outcome, results: bytes },
+  { requiredKeys: ["kind", "id", "outcome"] },
+);
 const failed = fc.record({
   kind: kind("failed"),
   id,
@@ -274,9 +300,15 @@ const slotSet = fc
 const packedList = (itemBytes: number) =>
   fc.nat(5).chain((items) => fc.uint8Array({ minLength: items * itemBytes, maxLength: items * itemBytes }));
 
-const decidedOperations = fc.array(fc.record({ opClient: count, opSeq: count, attempt, number: finite }), {
-  maxLength: 20,
-});
+const decidedOperations = fc.array(
+  fc.record(
+    { opClient: count, opSeq: count, attempt, number: finite, results: bytes },
+    { requiredKeys: ["opClient", "opSeq", "attempt", "number"] },
+  ),
+  {
+    maxLength: 20,
+  },
+);
 
 const pulledSlots = fc.nat({ max: 20 }).chain((slotsDone) => {
   const perSlot = { minLength: slotsDone, maxLength: slotsDone };

@@ -84,7 +84,7 @@ const set = {
   condition: among("none", "absent", "present", "version"),
   ifVersion: count,
 };
-const change = or(
+const singleChange = or(
   shaped(set),
   shaped({ ...set, wantsVersion: among(true) }),
   shaped({ type: among("delete") }),
@@ -142,6 +142,22 @@ const change = or(
     ),
   }),
 );
+const listedCall = shaped({
+  read: or(shaped({ want: among("value", "entry", "exists"), select: or(bytes, absent) }), absent),
+  change: or(singleChange, absent),
+  keeping: or(
+    shaped({
+      keepsStale: boolean,
+      keepsTags: boolean,
+      keepsPinned: boolean,
+      keepsEvictLast: boolean,
+      staleMs: millis,
+    }),
+    absent,
+  ),
+});
+const change = or(singleChange, shaped({ type: among("list"), calls: listOf(listedCall, 1024) }));
+const withResults = (shape: Shape) => or(shaped(shape), shaped({ ...shape, results: bytes }));
 const weight = isInteger(1, 64);
 const liveness = among("alive", "suspect", "dead");
 const ringState = among("joining", "warming", "active", "leaving", "condemned", "left", "evicted");
@@ -172,7 +188,10 @@ const record = shaped({
   settledRingId: or(ringId, none),
   preparedRingId: or(ringId, none),
 });
-const operations = listOf(shaped({ opClient: count, opSeq: count, attempt: uint32, number: finite }), 1024);
+const operations = listOf(
+  withResults({ opClient: count, opSeq: count, attempt: uint32, number: finite }),
+  1024,
+);
 const updates = listOf(shaped({ record, accuser: or(memberId, none) }), 4096);
 const writeMode = among("async", "quorum", "all");
 const readMode = among("one", "quorum");
@@ -541,13 +560,18 @@ const SHAPES: Readonly<Record<string, Shape>> = {
 export function isValidMessage(message: unknown): boolean {
   if (typeof message !== "object" || message === null || !("kind" in message)) return false;
   const shape = SHAPES[String(message.kind)];
-  const name = { get: "select", read: "select", promise: "select", decide: "patch" }[String(message.kind)];
+  const name = { get: "select", read: "select", promise: "select", decide: "patch", written: "results" }[
+    String(message.kind)
+  ];
   const part = name !== undefined && name in message ? { [name]: bytes } : {};
   const names = shaped({ tags: listOf(uint32, 1000), prefixes: listOf(text, 1000) });
   const rules = message.kind === "followed" && "invalidated" in message ? { invalidated: names } : {};
   const read = message.kind === "claim" && "isRead" in message && { isRead: boolean };
   const record = { version: count, number: Number.isFinite };
-  const writes = listOf(listOf(or(shaped(record), shaped({ ...record, isDecided: boolean })), 64), 1025);
+  const writes = listOf(
+    listOf(or(withResults(record), withResults({ ...record, isDecided: boolean })), 64),
+    1025,
+  );
   const history = shaped({ writes, sinceVersion: count, copiedVersion: count, previousRingId: text });
   const versions = message.kind === "promised" && "history" in message && { history };
   return (

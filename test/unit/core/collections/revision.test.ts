@@ -62,7 +62,7 @@ test.each(["hash", "set", "sortedSet", "list"] as const)(
 
       // A list that lost elements at its start and gained others there is sent whole.
       fc.pre(revision !== undefined || kind !== "list");
-      const editor = new BatchEditor(LIMITS);
+      const editor = new BatchEditor(() => LIMITS);
       const decision = editor.decide(revision!, read, 0);
       expect(decision).toMatchObject({ type: "write", expiresAt: 5 });
       expect(decision.type === "write" && editor.finish(decision.value).value).toEqual(
@@ -79,7 +79,7 @@ test("A revision keeps the expiry when the collection has a stale period", () =>
   const value = withMetadata(read.value!, read.format, { staleMs: 60_000, loadMs: 0, tags: [] });
   const stored = { ...read, value, expiresAt: 660_000 };
 
-  const decision = new BatchEditor(LIMITS).decide(revisionOf(read, read)!, stored, 0);
+  const decision = new BatchEditor(() => LIMITS).decide(revisionOf(read, read)!, stored, 0);
 
   expect(decision).toMatchObject({ type: "write", expiresAt: stored.expiresAt });
 });
@@ -88,7 +88,7 @@ test("A revision changes nothing when the key is absent or has another version",
   const read = entryOf(filled("set"));
 
   for (const current of [undefined, { ...read, version: 8 }])
-    expect(new BatchEditor(LIMITS).decide(revisionOf(read, read)!, current, 0)).toEqual({
+    expect(new BatchEditor(() => LIMITS).decide(revisionOf(read, read)!, current, 0)).toEqual({
       type: "keep",
       outcome: false,
     });
