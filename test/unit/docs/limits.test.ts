@@ -57,7 +57,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "messages remembered to deduplicate retries of `publish`": ["core/feeds RECENT_MAX"],
   "snapshots per data folder": ["disk SNAPSHOTS_KEPT"],
   "calls in flight": [CLIENT_TIMING.pendingMax],
-  "calls that wait for earlier calls on their keys": ["client/order WAITING_MAX"],
+  "calls that wait in a burst, or for earlier calls on their keys": ["client/order WAITING_MAX"],
   "failed removals that a client repeats": [
     "client/core FAILED_REMOVALS_MAX",
     "client/core FAILED_PREFIXES_MAX",
