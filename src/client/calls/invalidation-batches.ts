@@ -39,7 +39,10 @@ function join(driver: ClientDriver, tags: readonly string[], limits: CallLimits)
 
 function begin(driver: ClientDriver, limits: CallLimits): Batch {
   const tags = new Set<string>();
-  const ended = Promise.resolve().then(() => {
+  // The batches of a burst take turns. Together they would stall the nodes for longer than the timeout.
+  const before = limits.isPatient === true ? openBatches.get(driver) : undefined;
+  const turn = before?.limits.isPatient === true ? before.ended.catch(() => {}) : Promise.resolve();
+  const ended = turn.then(() => {
     if (openBatches.get(driver)?.tags === tags) openBatches.delete(driver);
     return invalidate(driver, { tags: [...tags], prefixes: [] }, limits);
   });

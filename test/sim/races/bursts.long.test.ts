@@ -122,6 +122,16 @@ describe("a burst that takes longer than the timeout succeeds", () => {
   });
 });
 
+test("invalidateTags sends the batches of a burst one after another", async () => {
+  const { own, msOf } = await startScene();
+  const burst = (count: number) =>
+    own((cache) => msOf(() => Promise.all(times(count, (n) => cache.invalidateTags(`t${n}`)))));
+
+  const [oneMs, fiveMs] = [await burst(1_000), await burst(5_000)];
+
+  expect(fiveMs).toBeGreaterThan(3 * oneMs);
+});
+
 test("a later get takes turns with a burst, and sees its write of the same key", async () => {
   const { own, msOf } = await startSlowScene();
 

@@ -14,7 +14,7 @@ const MARGIN_MS = 50;
 const PATIENT_MS_MAX = 10_000;
 /** A quarter of the default timeout. Shorter pauses of the process count against a patient call. */
 const BLOCKED_MS = 250;
-/** An overload lasts until no call has been refused for this long, even if its backlog has stopped growing. */
+/** An overload lasts until no call has been refused for this long, even if its backlog no longer grows. */
 const OVERLOAD_MS = 1_000;
 
 export class QueuedCalls {
