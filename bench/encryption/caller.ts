@@ -1,4 +1,4 @@
-// The client process of the encryption benchmark. For each order, it calls back to back and reports how often.
+// The client process of the encryption benchmark. For each order, it makes calls and reports their number.
 
 import assert from "node:assert";
 import { readFileSync } from "node:fs";

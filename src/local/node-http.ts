@@ -1,6 +1,7 @@
 // HTTP requests to a node's readiness, safety and status endpoints. Test clusters make them in processes
 // where `fetch` and `node:http` may be mocked.
 
+import { CacheError } from "../base/errors.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { CONNECTION_LIMITS } from "../io/flow-control/connection-limits.ts";
 import { type RawRequest, type ResponseHead, sendGet } from "../io/network/raw-http.ts";
@@ -32,7 +33,7 @@ const BODY_BYTES_MAX = 16 * 1024 * 1024;
  * Sends `GET path` to the node at `address` (`host:port`), and again with a proof if the node asks for one.
  * With a secret and without TLS, the request takes a link instead, so that it is encrypted.
  *
- * @throws {Error} on timeout or connection error, and if such a link is refused
+ * @throws {Error} on timeout or connection error
  */
 export async function httpGet(
   address: string,
@@ -42,10 +43,8 @@ export async function httpGet(
   const { user, tls, timeoutMs = 1000 } = options;
   const secrets = secretList(options.secret);
   if (secrets.length > 0 && tls === undefined) {
-    // No failure may lead on to plain HTTP, because anyone on the network can cause one.
-    const { askPage } = await import("./admin-command.ts");
-    const page = await askPage(address, path, { ...options, timeoutMs });
-    if (page !== undefined) return { status: page.status, body: Buffer.from(page.body).toString("utf8") };
+    const page = await getOverLink(address, path, { ...options, timeoutMs });
+    if (page !== undefined) return page;
   }
   const request = { address, path, tls, timeoutMs };
   const { challenge, ...answer } = await exchange(request);
@@ -55,6 +54,28 @@ export async function httpGet(
     throw new Error(`${address}: sent no login challenge, so it is not a node of Ringhold 0.11.0 or later`);
   const { status, body } = await exchange(request, { authorization });
   return { status, body };
+}
+
+/**
+ * Resolves to `undefined` only if the node has proved that it runs the previous release. No failure may lead
+ * on to plain HTTP, because anyone on the network can cause one.
+ */
+async function getOverLink(
+  address: string,
+  path: string,
+  options: NodeHttpOptions,
+): Promise<NodeAnswer | undefined> {
+  const { askPage } = await import("./admin-command.ts");
+  try {
+    const page = await askPage(address, path, options);
+    return page && { status: page.status, body: Buffer.from(page.body).toString("utf8") };
+  } catch (error) {
+    if (!(error instanceof CacheError)) throw error;
+    const body = String(error.details.reason);
+    if (error.code === "ERR_UNAUTHORIZED") return { status: 401, body };
+    if (body === CONNECTION_LIMITS["back-off"]) return { status: 429, body };
+    throw error;
+  }
 }
 
 function exchange(
@@ -92,6 +113,8 @@ export async function fetchNodeStatus(address: string, options: NodeHttpOptions 
   const { status, body } = await httpGet(address, "/status", options);
   if (status === 403)
     throw new Error(`${address}: this user may not read the status (it needs the admin permission)`);
+  if (status === 401 && options.secret !== undefined)
+    throw new Error(`${address}: refused the login: ${body.trim()}`);
   if (status === 401) {
     throw new Error(`${address}: requires the cluster's secret (--secret-file or RINGHOLD_SECRET)`);
   }
