@@ -398,12 +398,31 @@ const historyRecord: Field<RememberedOperation> = {
   },
 };
 
-export const writeHistory = struct<WriteHistory>({
+const HISTORY_FIELDS = {
   writes: list(list(withResults(historyRecord, 3), STORED_VERSIONS_MAX), 1 + DECIDED_OPERATIONS_MAX),
   sinceVersion: count,
   copiedVersion: count,
   previousRingId: ringIdOrNone,
-});
+};
+const ownHistory = struct<Omit<WriteHistory, "senders">>(HISTORY_FIELDS);
+const senders = list(memberId, MEMBERS_MAX);
+
+/** The senders are appended only if they are set, which leaves other histories their layout of protocol 2. */
+export const writeHistory: Field<WriteHistory> = {
+  pack(history) {
+    const packed = ownHistory.pack(history) as readonly unknown[];
+    return history.senders === undefined ? packed : [...packed, senders.pack(history.senders)];
+  },
+  parse(raw) {
+    const history = ownHistory.parse(raw);
+    const appended = (raw as unknown[])[Object.keys(HISTORY_FIELDS).length] ?? null;
+    return appended === null ? history : { ...history, senders: senders.parse(appended) };
+  },
+  weigh(history, cost) {
+    ownHistory.weigh?.(history, cost);
+    senders.weigh?.(history.senders ?? [], cost);
+  },
+};
 
 export const heldVersion = struct<HeldVersion>({
   version: count,

@@ -29,6 +29,7 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
 import { slotsWith } from "../ring/slots-with.ts";
 import { CopiedVersions } from "./copied-versions.ts";
+import { CopySenders } from "./copy-senders.ts";
 
 const NONE = 0;
 const IN_SYNC = 1;
@@ -64,6 +65,7 @@ export class SlotStates {
 
   /** Covers the slots that were copied under the current ring. */
   readonly copiedVersions = new CopiedVersions();
+  readonly copySenders = new CopySenders();
   /** When this node adopted the current ring, in monotonic time. Set by the caller of {@link adopt}. */
   adoptedMs = Number.POSITIVE_INFINITY;
   /** When this node first saw that all members had adopted the current ring and copied their slots. */

@@ -39,6 +39,7 @@ const ADDED: Additions = {
   replicate: ({ patch }) => patch !== undefined,
   pulledSlots: ({ outcomes, deltas }) => deltas !== undefined || outcomes.includes("large"),
   promised: ({ history, entry }) =>
+    history?.senders !== undefined ||
     history?.writes.flat().some(({ isDecided, results }) => isDecided || results) === true ||
     isPartialIntent(entry),
 

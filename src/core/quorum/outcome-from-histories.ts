@@ -4,7 +4,8 @@
 //
 // A write that began before a ring change may have taken effect under either ring. Example: the replicas were
 // A B C and are now A B D, and only A stored the write. It took effect if D copied it from A, and not
-// otherwise. So the outcome is known whenever the replicas of both rings report their histories.
+// otherwise. So the outcome is known whenever the replicas of both rings report their histories. If A has
+// died, B and C can still rule out the first ring, and B and D the second, unless A sent D a copy meanwhile.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
@@ -65,11 +66,16 @@ export function outcomeFromHistories(
   const isOneChange =
     previous.filter((each) => each.previousRingId === previousRingId).length >=
     majorityOf(previousList.length);
+  const hasRecords = (id: MemberId): boolean =>
+    [...established, ...previous].some(({ member }) => member === id);
+  const denying = current.filter((each) => isEstablished(each) || each.senders?.every(hasRecords) === true);
+  const isDenied = records.length === 0 && denying.length + refilling >= sourcesNeeded(replicas);
   const isComplete =
     current.length === replicas &&
     previous.length === previousList.length &&
     current.every(({ sinceVersion }) => records.every(({ version }) => version > sinceVersion));
-  return isOneChange && isComplete && !records.some(isOnPreviousMajority) ? undefined : "cannotTell";
+  const isRuledOut = isDenied || (isComplete && !records.some(isOnPreviousMajority));
+  return isOneChange && isRuledOut ? undefined : "cannotTell";
 }
 
 function witnessesOf(answers: readonly Answer[], index: number): readonly Witness[] {

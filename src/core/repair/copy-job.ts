@@ -23,7 +23,7 @@ export interface CopyParts extends StaleValueCheckParts {
   /** Whether the entry comes from a failed write attempt whose retry succeeded with another version. */
   isDead(entry: Entry): boolean;
   /** Called for each copied entry that was stored, or that this node already held. */
-  copied(entry: Entry, slot: Slot, now: Now): void;
+  copied(entry: Entry, source: { readonly slot: Slot; readonly from: MemberId }, now: Now): void;
   readonly promises: PaxosPromises;
   readonly transactions: Pick<PreparedValues, "blocks">;
   /** Totals of the data received by all copy jobs of this node. */

@@ -56,6 +56,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "unlisted-versions": 37,
   "empty-histories": 12,
   "lone-witness": 2,
+  "unnamed-senders": 5,
+  "partial-commits": 2,
   "unchecked-digests": 14,
   "unjournaled-writes": 2,
   "unannounced-cutoffs": 10,

@@ -1,6 +1,7 @@
 // Mutants of failover and retry deduplication. `controls.ts` lists them.
 
 import { CopiedVersions } from "../../../src/core/cluster/copied-versions.ts";
+import { CopySenders } from "../../../src/core/cluster/copy-senders.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
 import { disableFailover } from "../../support/no-failover.ts";
@@ -85,6 +86,13 @@ export const RETRY_MUTANTS: readonly Control[] = [
     title: "a new replica does not report which version it copied",
     overrides: changingMethods(CopiedVersions.prototype, { add: () => {} }),
     scenario: "contended-ring-changes",
+    catches: ["availability"],
+  },
+  {
+    name: "unnamed-senders",
+    title: "a new replica does not report whose copies it has stored",
+    overrides: changingMethods(CopySenders.prototype, { since: () => undefined }),
+    scenario: "contended-join-kill",
     catches: ["availability"],
   },
   {

@@ -98,6 +98,33 @@ export const AVAILABILITY_SCENARIOS: readonly Scenario[] = [
       if (failed !== undefined) throw new Violation("availability", describeRecorded(failed));
     },
   },
+  {
+    name: "contended-join-kill",
+    title: "A member is killed as a joiner enters, while four clients increment two counters: no call fails.",
+    run(make, seed) {
+      const chance = prngFor(seed, "scenario");
+      const world = make({ network: { delayMs: chance.pick([1, 3])! } });
+      world.bootCluster(3);
+      const victim = chance.pick(world.running)!;
+      for (const name of ["c1", "c2", "c3", "c4"]) world.startClient(name);
+      const weights = { get: 1, increment: 4 };
+      world.startWorkload({ callers: 4, keys: 2, pauseMs: 10, timeoutMs: TIMEOUT_MS, weights });
+      world.run(200);
+
+      const { ringId } = victim;
+      world.startNode("n4");
+      for (let ms = 0; ms < 30_000 && victim.ringId === ringId; ms++) world.run(1);
+      world.run(chance.below(60));
+      world.crash(victim.id);
+      world.run(1_500);
+
+      world.drainWorkloads();
+      const failed = world.history.operations.find(({ type }) => type !== "ok");
+      world.restart(victim.id);
+      finish(world);
+      if (failed !== undefined) throw new Violation("availability", describeRecorded(failed));
+    },
+  },
 ];
 
 function serving(name: string, title: string, fault: Fault): Scenario {

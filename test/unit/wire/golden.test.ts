@@ -550,10 +550,16 @@ test("a promise gets its own wire number when it lists stored versions", () => {
   const rest = { refusedBy: 0, floor: 0, operations: [], others: [], isPlain: false, wasAboveHeld: true };
   const plain = { kind: "promised", ...read, known: { version: 8, outcome: 0 }, ...rest } as const;
   const writes = [[{ version: 8, number: 41 }], [], [{ version: 9, number: 1, isDecided: true as const }]];
-  const history = { writes, sinceVersion: 5, copiedVersion: 7, previousRingId: "" } as const;
+  const history = {
+    writes,
+    sinceVersion: 5,
+    copiedVersion: 7,
+    previousRingId: "",
+    senders: ["n2" as MemberId],
+  } as const;
   const message = { ...plain, history };
 
-  const packed = [[[[8, 41]], [], [[9, 1, true]]], 5, 7, ""];
+  const packed = [[[[8, 41]], [], [[9, 1, true]]], 5, 7, "", ["n2"]];
   expect(packMessage(message)).toEqual([103, ...packMessage(plain).slice(1), packed]);
   expect(decodeFrame(encodeFrame([message]), FROM_PEER)).toEqual({ ok: true, messages: [message] });
 });

@@ -572,7 +572,8 @@ export function isValidMessage(message: unknown): boolean {
     listOf(or(withResults(record), withResults({ ...record, isDecided: boolean })), 64),
     1025,
   );
-  const history = shaped({ writes, sinceVersion: count, copiedVersion: count, previousRingId: text });
+  const own = { writes, sinceVersion: count, copiedVersion: count, previousRingId: text };
+  const history = or(shaped(own), shaped({ ...own, senders: listOf(text, 4096) }));
   const versions = message.kind === "promised" && "history" in message && { history };
   return (
     shape !== undefined &&

@@ -55,7 +55,7 @@ test.each([
 
 test("a retried increment returns its first result when anti-entropy completed the majority", () => {
   const trio = storing({ a: [], b: [1], c: [2] });
-  trio.node("b").replica.copied(counter(2), SLOT, trio.now);
+  trio.node("b").replica.copied(counter(2), { slot: SLOT, from: trio.a.view.self }, trio.now);
 
   expect(retryAfterClear(trio)).toMatchObject(APPLIED);
 });

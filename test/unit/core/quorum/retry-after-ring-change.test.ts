@@ -5,6 +5,7 @@ import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
 import { COPIED_VERSIONS_MS } from "../../../../src/core/cluster/copied-versions.ts";
 import { Ring, ringParameters } from "../../../../src/core/ring/ring.ts";
+import { BATCH_SEQ_MIN } from "../../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { at, entry, version } from "../fixture.ts";
 import { Trio } from "../trio.ts";
@@ -87,6 +88,28 @@ test.each<[string, (trio: Trio) => void]>([
   spoil(trio);
 
   expect(retry()).toMatchObject(MAYBE);
+});
+
+const [BEFORE_WRITE, AFTER_WRITE] = [790, 850];
+
+test.each([
+  ["is applied when c has stored no unrecorded copy", {}, APPLIED_NOW],
+  ["is applied when d sent c such a copy", { d: AFTER_WRITE }, APPLIED_NOW],
+  ["is applied when b sent c one before the write began", { b: BEFORE_WRITE }, APPLIED_NOW],
+  ["fails when b sent c one after the write began", { d: AFTER_WRITE, b: AFTER_WRITE }, MAYBE],
+])("a retried increment that no survivor of b has recorded %s", (_title, copiedAtMs, expected) => {
+  const { trio, key, retry } = changedRing({ recordedBy: "" });
+  const slot = slotOfKey(key);
+  const { slots, replica } = trio.node("c");
+  const batch = entry({ key, version: version(OWN), opClient: 8, opSeq: BATCH_SEQ_MIN });
+  slots.adopt(ringOf("abd"), "c" as MemberId, false, true);
+  slots.adopt(trio.node("c").ring, "c" as MemberId, false, true);
+  for (const [from, ms] of Object.entries(copiedAtMs))
+    replica.copied(batch, { slot, from: from as MemberId }, at(ms));
+  slots.settle(slot, 900);
+  trio.lose("b");
+
+  expect(retry()).toMatchObject(expected);
 });
 
 test("a retried increment fails with applied: maybe when it began before c's process", () => {

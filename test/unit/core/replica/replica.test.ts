@@ -320,7 +320,7 @@ describe("Replica.read", () => {
     const read = { kind: "read", id: 1, ringId: ring.id, key: "k", attempt: 2, begunAt: 1 } as const;
     for (const each of [copied, several]) {
       store.merge(SLOT, each, at(10).wallMs);
-      replica.copied(each, SLOT, at(10));
+      replica.copied(each, { slot: SLOT, from: "b" as MemberId }, at(10));
     }
     store.merge(SLOT, entry({ opClient: 8, opSeq: 1, version: version(3) }), at(10).wallMs);
 
