@@ -53,6 +53,7 @@ export class QuorumChecker {
       (node) =>
         node.epoch > 1 ||
         node.host !== node.id ||
+        (node.isRunning && node.loop.isHeld) ||
         node.protocol < PROTOCOL_MAX ||
         (!node.isRunning && ring?.has(node.id) === true && node.id !== this.replaced),
     );

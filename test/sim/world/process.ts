@@ -69,6 +69,10 @@ export class ProcessLoop {
     return true;
   }
 
+  get isHeld(): boolean {
+    return this.#holds > 0;
+  }
+
   /** Pauses the process. Pauses nest: each one needs its own `release`. */
   hold(): void {
     if (this.#holds++ === 0) this.#heldSinceMs = this.#queue.nowMs;
