@@ -269,6 +269,7 @@ describe("runAtomically", () => {
       valueBytesMax: 1_000,
       wallMs: () => NOW_MS,
       localSize: () => 0,
+      store: () => undefined,
     };
     const context = { services } as unknown as Context;
     let runs = 0;

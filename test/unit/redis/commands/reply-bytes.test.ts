@@ -59,7 +59,7 @@ test("KEYS reads no further once its reply is over 64 MiB", async () => {
 test("PUBSUB CHANNELS is refused when its reply is over 64 MiB", async () => {
   const channels = texts(70_000);
   const listeners = { channels: () => Promise.resolve(channels) };
-  const context = { services: { listeners } } as unknown as Context;
+  const context = { services: { listeners }, session: {} } as unknown as Context;
 
   await expect(PUB_SUB_COMMANDS["pubsub|channels"]!(callOf("pubsub", "channels"), context)).rejects.toThrow(
     /^ERR the reply is over/,
