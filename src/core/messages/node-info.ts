@@ -30,17 +30,28 @@ export interface AskReport {
   readonly sinceMs: number;
 }
 
-/**
- * A node's report for the dashboard, in the format of `dashboard/node-and-cluster-reports.ts`. From
- * protocol 3 on, also a question about a key or its answer (`server/dashboard/copy-queries.ts`).
- */
+/** A node's report for the dashboard, in the format of `dashboard/node-and-cluster-reports.ts`. */
 export interface Report {
   readonly kind: "report";
   /** The report as UTF-8 JSON. */
   readonly text: Uint8Array;
 }
 
-export type ReportMessage = AskReport | Report;
+/** Asks for the state of the receiver's copy of a key, for the dashboard. */
+export interface CopyQuery {
+  readonly kind: "copyQuery";
+  readonly id: number;
+  readonly key: string;
+}
+
+export interface CopyReply {
+  readonly kind: "copyReply";
+  readonly id: number;
+  /** As UTF-8 JSON, in the format of the page that `ringhold explain` reads. */
+  readonly text: Uint8Array;
+}
+
+export type ReportMessage = AskReport | Report | CopyQuery | CopyReply;
 
 /** A command's `GET` of one of the node's HTTP pages, sent over a link so that it is encrypted. */
 export interface PageQuery {

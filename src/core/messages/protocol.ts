@@ -34,6 +34,8 @@ const ADDED: Additions = {
 
   digestQuery: true,
   digestReply: true,
+  copyQuery: true,
+  copyReply: true,
   pageQuery: true,
   pageReply: true,
   replicate: ({ patch }) => patch !== undefined,

@@ -5,7 +5,7 @@
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
-import type { ReportMessage } from "../../core/messages/node-info.ts";
+import type { AskReport, Report, ReportMessage } from "../../core/messages/node-info.ts";
 import { rememberByLists } from "../../core/ring/memoize-list-pairs.ts";
 import { isConnecting, type NodeStatus } from "../../core/status.ts";
 import {
@@ -139,7 +139,7 @@ export class ClusterReports {
   }
 
   /** Handles a peer's report request or report. */
-  onPeerMessage(from: MemberId, message: ReportMessage): void {
+  onPeerMessage(from: MemberId, message: AskReport | Report): void {
     if (message.kind === "askReport") {
       const text = Buffer.from(packReport(this.#ports.own(message.sinceMs)));
       this.#ports.tell(from, { kind: "report", text });

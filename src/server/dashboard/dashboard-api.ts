@@ -31,7 +31,8 @@ export function createDashboardApi(ports: DashboardApiPorts): DashboardApi {
   return {
     ...{ own, lookup },
     onPeerMessage(from, message) {
-      if (!copies.maybeHandle(from, message)) reports.onPeerMessage(from, message);
+      if (message.kind === "copyQuery" || message.kind === "copyReply") copies.onPeerMessage(from, message);
+      else reports.onPeerMessage(from, message);
     },
     cluster: (round) => reports.since(round),
     key: (key) => lookup.find(key),

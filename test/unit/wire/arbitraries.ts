@@ -712,6 +712,8 @@ export const MESSAGE_ARBITRARIES = {
   }),
   askReport: fc.record({ kind: kind("askReport"), sinceMs: millis }),
   report: fc.record({ kind: kind("report"), text: bytes }),
+  copyQuery: fc.record({ kind: kind("copyQuery"), id, key }),
+  copyReply: fc.record({ kind: kind("copyReply"), id, text: bytes }),
   pageQuery: fc.record({ kind: kind("pageQuery"), target: fc.string() }),
   pageReply: fc.record({ kind: kind("pageReply"), status: count, body: bytes }),
   confirm: fc.record({
@@ -903,6 +905,8 @@ export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(
   all.memoryInfo,
   all.askReport,
   all.report,
+  all.copyQuery,
+  all.copyReply,
   all.ping,
   all.pong,
 );

@@ -403,7 +403,7 @@ test("the numbers of kinds and error codes do not change", () => {
       "catchUpReply 28, probe 29, ack 30, probeRequest 31, nack 32, gossip 33, sync 34, departed 116, " +
       "redisAddress 37, publish 38, shardPublish 118, shardListeners 119, post 115, relay 117, poll 113, polled 114, listeners 45, listening 46, overloaded 39, trackSlots 40, trackingSlots 41, trackedChanges 42, memoryInfo 122, buildInfo 120, secrets 43, snapshot 111, keepPlace 85, recover 86, place 44, " +
       "claim 50, claimed 51, queue 92, queued 93, invalidateUpTo 57, follow 80, followed 81, release 53, invalidateAll 54, pendingCutoff 123, invalidateRules 59, invalidateTags 58, invalidated 56, " +
-      "promise 60, promised 61, decide 62, askReport 100, report 101, pageQuery 94, pageReply 96, confirm 95, settle 63, " +
+      "promise 60, promised 61, decide 62, askReport 100, report 101, copyQuery 35, copyReply 36, pageQuery 94, pageReply 96, confirm 95, settle 63, " +
       "use 76, purged 70, purgeAck 71, absenceQuery 72, absenceReply 73, used 74, idle 79, pinnedRoom 75, " +
       "stopping 82, forget 83, forgetSlots 84, versionQuery 126, versionReply 127, digestQuery 64, digestReply 65, " +
       "leasePing 47, leasePong 49, revokeLeases 68, leasesRevoked 69, safetyQuery 77, safetyReply 78",

@@ -443,6 +443,8 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   secrets: { fingerprints: listOf(shortName, 4) },
   askReport: { sinceMs: millis },
   report: { text: bytes },
+  copyQuery: { id: uint32, key },
+  copyReply: { id: uint32, text: bytes },
   pageQuery: { target: text },
   pageReply: { status: count, body: bytes },
   trackedChanges: {

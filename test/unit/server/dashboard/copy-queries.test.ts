@@ -1,13 +1,12 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../../src/base/ids.ts";
-import type { ReportMessage } from "../../../../src/core/messages/node-info.ts";
+import type { CopyQuery, CopyReply } from "../../../../src/core/messages/node-info.ts";
 import { CopyQueries } from "../../../../src/server/dashboard/copy-queries.ts";
 
 const [SELF, OTHER] = ["n1", "n2"] as [MemberId, MemberId];
-const reportOf = (text: string): ReportMessage => ({ kind: "report", text: Buffer.from(text) });
 
 function queriesOf(isUpgraded = true) {
-  const sent: ReportMessage[] = [];
+  const sent: (CopyQuery | CopyReply)[] = [];
   const queries = new CopyQueries({
     view: { self: SELF, isUsable: () => true, speaks: () => isUpgraded },
     copyOf: () => ({ state: "empty", version: 7, tags: ["t"] }),
@@ -21,8 +20,8 @@ describe("CopyQueries", () => {
     const [asking, asked] = [queriesOf(), queriesOf()];
 
     const copy = asking.queries.ask(OTHER, "key");
-    asked.queries.maybeHandle(SELF, asking.sent[0]!);
-    asking.queries.maybeHandle(OTHER, asked.sent[0]!);
+    asked.queries.onPeerMessage(SELF, asking.sent[0]!);
+    asking.queries.onPeerMessage(OTHER, asked.sent[0]!);
 
     expect(await copy).toEqual({ state: "empty", version: 7 });
   });
@@ -33,18 +32,15 @@ describe("CopyQueries", () => {
     expect([await queries.ask(OTHER, "key"), sent]).toEqual([undefined, []]);
   });
 
-  test("ask resolves to undefined after malformed answers, and maybeHandle leaves reports alone", async () => {
-    const { queries } = queriesOf();
-    const copy = queries.ask(OTHER, "key");
+  test.each(["[", "null", '{"state":"constructor"}'])(
+    "ask resolves to undefined for the reply %s",
+    async (text) => {
+      const { queries } = queriesOf();
+      const copy = queries.ask(OTHER, "key");
 
-    const texts = ['{"id":"n2"}', "[", '["askCopy",1,null]', '["copy",1,{"state":"constructor"}]'];
+      queries.onPeerMessage(OTHER, { kind: "copyReply", id: 1, text: Buffer.from(text) });
 
-    expect(texts.map((text) => queries.maybeHandle(OTHER, reportOf(text)))).toEqual([
-      false,
-      true,
-      true,
-      true,
-    ]);
-    expect(await copy).toBeUndefined();
-  });
+      expect(await copy).toBeUndefined();
+    },
+  );
 });
