@@ -24,7 +24,7 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import { collectionKindOf, packRecords } from "../collections/collection-format.ts";
 import { type FeedItem, GAP } from "../messages/subscriptions.ts";
 import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
+import { FOUND_NOTHING, FOUND_OWN_VALUE } from "../replica/compute-write-effect.ts";
 import {
   appendixOf,
   bareValue,
@@ -172,7 +172,7 @@ function eventsOf({ entry, before, wallMs, isCold, isInvalidated }: StoredChange
  */
 function isDeleteOfMissedValue(entry: Entry, before: Entry | undefined, isCold: boolean): boolean {
   const isDelete = entry.value === undefined && entry.format !== FOUND_NOTHING;
-  return isDelete && !isCold && before?.value === undefined;
+  return isDelete && !isCold && (before?.value === undefined || entry.format === FOUND_OWN_VALUE);
 }
 
 /** Whether both entries are uncommitted writes of the same transaction. */

@@ -35,7 +35,7 @@ export function withStamp(
 
 function writerOf(held: Entry | undefined): ReadStamp["heldBy"] {
   if (held === undefined) return "write";
-  if (held.opClient !== NO_CLIENT && held.opClient <= NODE_CLIENT_MAX && !isBatched(held))
-    return "transaction";
-  return held.value === undefined && held.format === FOUND_NOTHING ? "emptyDelete" : "write";
+  if (held.value === undefined && held.format === FOUND_NOTHING) return "emptyDelete";
+  const isByNode = held.opClient !== NO_CLIENT && held.opClient <= NODE_CLIENT_MAX;
+  return isByNode && !isBatched(held) ? "transaction" : "write";
 }

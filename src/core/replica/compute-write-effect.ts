@@ -44,7 +44,7 @@ export type Decision =
   | { readonly type: "refuse"; readonly code: ErrorCode; readonly message: string };
 
 const KEEP: Decision = { type: "keep", outcome: false };
-const DELETE: Decision = { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 };
+const DELETE = { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 } as const;
 
 /** The fields of a key's current entry that a conditional write may depend on. */
 export type Current = Pick<Entry, "value" | "format" | "expiresAt" | "version">;
@@ -121,7 +121,7 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
       if (!conditionHolds(change, current)) return KEEP;
       const { value, format, expiresAt } = change;
       if (isPrepared(change)) return { type: "write", outcome: true, ...preparedOver(value, current) };
-      if (value === undefined) return DELETE;
+      if (value === undefined) return change.condition === "absent" ? { ...DELETE, format } : DELETE;
       if (change.condition !== "version" || hasMetadata(format, value) || isNegativeOrPlaceholder(current!))
         return { type: "write", outcome: true, value, format, expiresAt };
       // A compare-and-set keeps the entry's metadata, such as tags, unless the new value has its own.
@@ -241,6 +241,8 @@ export function numberIn(entry: Pick<Entry, "value" | "format">): number | undef
 
 /** Marks a tombstone (in its `format` field) whose delete found no value, so a retry also returns false. */
 export const FOUND_NOTHING: ValueFormat = 1;
+/** Marks the tombstone of a transaction that created the key and deleted it again, which watchers must hear. */
+export const FOUND_OWN_VALUE: ValueFormat = 2;
 
 /**
  * The number that a replica records to answer retries of the write. For a numeric value, such as a counter,

@@ -4,13 +4,15 @@
 
 import type { Failure } from "../../core/messages/replies.ts";
 import { DELETE_IF_ABSENT } from "../../core/messages/values.ts";
+import { FOUND_NOTHING } from "../../core/replica/compute-write-effect.ts";
 import { TOMBSTONE_IF_MISSING } from "../../core/replica/restore-tombstones.ts";
 import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 
 /** Deletes keys that read as missing. Returns whether all still were. Changes no live value. */
 export async function deleteAbsent(keyspace: Keyspace, keys: readonly string[]): Promise<boolean | Failure> {
-  const answers = await askAll(keys, (key, waiter) => keyspace.write(key, DELETE_IF_ABSENT, waiter));
+  const change = { ...DELETE_IF_ABSENT, format: FOUND_NOTHING };
+  const answers = await askAll(keys, (key, waiter) => keyspace.write(key, change, waiter));
   const failure = failureOf(answers);
   if (failure !== undefined) return { ...failure, applied: "no" };
   return answers.every((answer) => answer.kind === "written" && answer.outcome === true);

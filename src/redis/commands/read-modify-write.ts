@@ -90,8 +90,8 @@ function applyTo(view: Keyspace, plan: EditPlan, done: (reply: Reply) => void): 
       const { reply, write } = computeEdit(plan, answer);
       if (write === undefined) return done(reply);
       const { attributes } = answer;
-      const change = { type: "put", attributes, ...write, condition: "none", ifVersion: 0 } as const;
-      view.write(plan.key, change, {
+      const put = { type: "put", attributes, ...write, condition: "none", ifVersion: 0 } as const;
+      view.write(plan.key, write.value === undefined ? { type: "delete" } : put, {
         settle: (written) => done(written.kind === "failed" ? errorOf(written, true) : reply),
       });
     },

@@ -8,6 +8,7 @@ import { send } from "../../support/redis-words.ts";
 import { advance, enter } from "../virtual/runtime.ts";
 import { ENTRANCES, type Entrance, RaceCluster } from "./cluster.ts";
 
+const EXECUTED = "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n";
 const hashes = await loadHashes();
 
 afterEach(() => {
@@ -46,8 +47,59 @@ test.each(ENTRANCES)(
     expect(begin).toHaveBeenCalledOnce();
     expect(await cluster.perform(rival, () => cache.getEntry(read))).toEqual(entry);
     expect(await cluster.perform(rival, () => send(watcher, ["multi"], ["set", read, "v"], ["exec"]))).toBe(
-      "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n",
+      EXECUTED,
     );
+  },
+);
+
+test.each(ENTRANCES)("A delete of an absent key at %s aborts no WATCH, and is no event", async (at) => {
+  const { cluster, written, read, backlog } = await start();
+  const [piper, rival] = cluster.callers;
+  const watcher = rival.connections.r1;
+  const events = rival.caches.r1.watch(read);
+  await cluster.perform(rival, () => events.ready);
+  await cluster.perform(rival, () => send(watcher, ["watch", read]));
+
+  for (const commands of [
+    backlog(["del", read]),
+    [["getdel", read]],
+    [["del", written, read]],
+    [["multi"], ["set", written, "v"], ["del", read], ["exec"]],
+  ])
+    await cluster.perform(piper, () => send(piper.connections[at], ...commands));
+
+  expect(await cluster.perform(rival, () => send(watcher, ["multi"], ["set", read, "v"], ["exec"]))).toBe(
+    EXECUTED,
+  );
+  expect(await cluster.perform(rival, () => events.next())).toMatchObject({ value: { type: "set" } });
+});
+
+test.each(ENTRANCES)(
+  "A key that one commit at %s creates and deletes aborts a WATCH, and is an event",
+  async (at) => {
+    const { cluster, written, read } = await start();
+    const [piper, rival] = cluster.callers;
+    const watcher = rival.connections.r1;
+    const events = rival.caches.r1.watch(read);
+    await cluster.perform(rival, () => events.ready);
+    await cluster.perform(rival, () => send(watcher, ["watch", read]));
+
+    await cluster.perform(piper, () =>
+      send(
+        piper.connections[at],
+        ["multi"],
+        ["set", written, "v"],
+        ["set", read, "v"],
+        ["del", read],
+        ["del", read],
+        ["exec"],
+      ),
+    );
+
+    expect(await cluster.perform(rival, () => send(watcher, ["multi"], ["get", read], ["exec"]))).toMatch(
+      /\*-1/,
+    );
+    expect(await cluster.perform(rival, () => events.next())).toMatchObject({ value: { type: "delete" } });
   },
 );
 
