@@ -23,13 +23,9 @@ interface StartedBatch {
   readonly timeoutMs: number;
 }
 
-interface ReadLimits {
-  readonly timeoutMs: number;
-  readonly isPatient: boolean | undefined;
-}
-
 /** Consecutive reads that are passed to the client's state machine as one batch. */
-interface ReadBatch extends ReadLimits {
+interface ReadBatch {
+  readonly timeoutMs: number;
   readonly get: GetOptions;
   /** The call ID of the first key. */
   readonly callId: number;
@@ -60,10 +56,9 @@ export class Batches {
    * Adds a read to the open batch, and returns its call ID. A batch that is full or has other options is sent
    * and replaced first.
    */
-  addRead(key: string, get: GetOptions, { timeoutMs, isPatient }: ReadLimits, waiter: Waiter): number {
+  addRead(key: string, get: GetOptions, timeoutMs: number, waiter: Waiter): number {
     const last = this.#readBatch;
-    const isAlike =
-      last?.timeoutMs === timeoutMs && last.isPatient === isPatient && isSameRead(last.get, get);
+    const isAlike = last?.timeoutMs === timeoutMs && isSameRead(last.get, get);
     if (
       isAlike &&
       last.keys.length < GROUP_READS_MAX &&
@@ -75,7 +70,7 @@ export class Batches {
     // Sending a batch can start reads, which open another.
     while (this.#readBatch !== undefined) this.flush();
     const callId = this.#calls.enter(waiter);
-    this.#readBatch = { get, timeoutMs, isPatient, callId, keys: [key] };
+    this.#readBatch = { get, timeoutMs, callId, keys: [key] };
     queueMicrotask(this.flush);
     return callId;
   }
@@ -85,9 +80,9 @@ export class Batches {
     if (batch === undefined) return;
     this.#readBatch = undefined;
     const now = readNow();
-    const { get, timeoutMs, isPatient, callId, keys } = batch;
+    const { get, timeoutMs, callId, keys } = batch;
     const deadlineMs = now.monoMs + timeoutMs;
-    this.#runner.feed({ kind: "gets", callId, keys, get, deadlineMs, priority: "single", isPatient }, now);
+    this.#runner.feed({ kind: "gets", callId, keys, get, deadlineMs, priority: "single" }, now);
     const started = {
       callId,
       count: keys.length,

@@ -40,6 +40,8 @@ export interface CallLimits extends Scheduling {
   /** The call's deadline on the monotonic clock. */
   readonly deadlineMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** Receives the ID of each request, by which a burst extends its deadline. */
+  started?(callId: number): void;
 }
 
 /** A dummy pending call that makes `close` wait for an operation that consists of several requests. */
@@ -53,6 +55,8 @@ export class ClientDriver {
   /** Counts the loads and transactions in flight. `close` waits up to five seconds for them to finish. */
   readonly inFlight = new InFlightWork();
   readonly firstConnection: FirstConnection;
+  /** Called before replies and timers are handled, which may find that a call has timed out. */
+  beforeTimeouts: (() => void) | undefined;
   readonly #connections: Connections;
   readonly #calls: PendingCalls;
   readonly #runner: CoreRunner;
@@ -68,6 +72,7 @@ export class ClientDriver {
       feed: (input) => this.#runner.feed(input),
       receive: (address, replies) => {
         this.#batches.restartBlocked();
+        this.beforeTimeouts?.();
         this.#runner.receive(address, replies);
       },
     });
@@ -80,7 +85,10 @@ export class ClientDriver {
     const scheduler = new TickScheduler({
       nowMs: () => this.nowMs(),
       deadline: () => core.deadline(),
-      tick: (lateMs) => this.#runner.tick(lateMs),
+      tick: (lateMs) => {
+        this.beforeTimeouts?.();
+        this.#runner.tick(lateMs);
+      },
     });
     if (options.isUnref) scheduler.keepAlive(false);
     const firstConnection = new FirstConnection(core, options, {
@@ -145,21 +153,18 @@ export class ClientDriver {
   /** Makes one call. Rejects with its error, or with the signal's reason. */
   call(request: CallRequest, limits: CallLimits): Promise<CallReply> {
     const { signal } = limits;
-    if (signal === undefined) {
-      return new Promise((resolve, reject) => {
-        this.start(request, limits.deadlineMs, new SingleWaiter(resolve, reject, limits));
-      });
-    }
-    if (signal.aborted) return Promise.reject(signal.reason);
+    if (signal?.aborted === true) return Promise.reject(signal.reason);
     let stopListening: (() => void) | undefined;
     const result = new Promise<CallReply>((resolve, reject) => {
       const callId = this.start(request, limits.deadlineMs, new SingleWaiter(resolve, reject, limits));
+      limits.started?.(callId);
+      if (signal === undefined) return;
       stopListening = listenForAbort(signal, () => {
         this.cancel([callId]);
         reject(signal.reason);
       });
     });
-    return result.finally(stopListening);
+    return signal === undefined ? result : result.finally(stopListening);
   }
 
   /**
@@ -170,16 +175,16 @@ export class ClientDriver {
   batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): number {
     if (this.isClosed) return this.start({ kind: "get", key, ...get }, this.nowMs() + timeoutMs, caller);
     const own = this.readOwnReplica(key, get);
-    const limits = { timeoutMs, isPatient: caller.isPatient };
     if (own === undefined)
-      return this.#batches.addRead(key, get, limits, this.#near?.reading(key, get, caller) ?? caller);
+      return this.#batches.addRead(key, get, timeoutMs, this.#near?.reading(key, get, caller) ?? caller);
     caller.settle(own);
     return 0;
   }
 
-  /** Sends the requests of this turn now. */
-  flush(): void {
+  /** Turns single calls into parts of a bulk call, and sends them now: their turn may last for seconds. */
+  makeBulk(callIds: readonly number[]): void {
     this.#batches.flush();
+    this.#runner.feed({ kind: "bulk", callIds });
     this.#connections.flush();
   }
 

@@ -86,6 +86,9 @@ async function send(
     isSubCall: true,
     priority: calls.every(({ priority }) => priority === "bulk") ? "bulk" : "single",
     isPatient: calls.every(({ isPatient }) => isPatient === true),
+    started: (callId) => {
+      if (calls.every(({ set }) => set === first.set)) first.callId = callId;
+    },
   });
   const endFor = (held: EntryTags): number | undefined => {
     let tags = held;

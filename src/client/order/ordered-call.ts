@@ -15,8 +15,6 @@ export interface TimeLimit {
 
 /** The bulk call or burst that a call belongs to (`paced-calls.ts`). */
 export interface CallSet extends TimeLimit {
-  /** The deadline of its requests in flight, which follows `deadlineMs` in steps. */
-  readonly announcedMs: number;
   /** @param result `undefined` for a cancelled call. */
   ended(call: OrderedCall, result: CallResult | undefined): void;
 }
@@ -46,11 +44,9 @@ export class OrderedCall implements Waiter {
   phase: Phase = "waiting";
   /** Whether the caller has its result, or has cancelled the call. */
   isSettled = false;
-  /** Whether the user has set no timeout. It then does not run while the calls ahead of this one move. */
+  /** Whether the user has set no timeout, so that an idle timeout may take its place. */
   hasDefaultTimeout = false;
   set: CallSet | undefined;
-  /** Whether it was made while a burst held calls back, which may fill the queues for a while. */
-  isBesideBurst = false;
   /** Whether its set holds it back, or has done so. */
   pacing: "none" | "held" | "launched" = "none";
   /** Whether it is a removal that timed out behind a write which may yet store a value. */
@@ -82,11 +78,11 @@ export class OrderedCall implements Waiter {
   }
 
   get priority(): Priority | undefined {
-    return this.pacing === "none" ? this.caller.priority : "bulk";
+    return this.set === undefined || this.caller.priority === "urgent" ? this.caller.priority : "bulk";
   }
 
   get isPatient(): boolean | undefined {
-    return this.pacing === "none" && !this.isBesideBurst ? this.caller.isPatient : this.hasDefaultTimeout;
+    return this.set === undefined ? this.caller.isPatient : this.hasDefaultTimeout;
   }
 
   get isWrite(): boolean {

@@ -16,7 +16,7 @@ import { CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { listenForAbort } from "../../io/time/abort-signals.ts";
 import { nextTurn, sleep } from "../../io/time/real-timers.ts";
-import type { CallReply } from "../core/contract/state-machine-types.ts";
+import type { CallReply, Priority } from "../core/contract/state-machine-types.ts";
 import { CallOrder, dependsOnEntry, type EntryTags, type Subject } from "../core/order/call-order.ts";
 import { isRemoval } from "../core/order/failed-removals.ts";
 import { type Step, tagsIn } from "../core/order/step.ts";
@@ -28,7 +28,7 @@ import { Bursts } from "./bursts.ts";
 import { type Group, groupBehind } from "./call-group.ts";
 import { checkOf, entryIn, releaseLease } from "./entry-check.ts";
 import { OrderedCall, type Task } from "./ordered-call.ts";
-import { Pacer, type PacingLimits } from "./paced-calls.ts";
+import { Pacer } from "./paced-calls.ts";
 import {
   CLOCK_ERROR_MS,
   isTransient,
@@ -72,13 +72,18 @@ export class OrderedCalls {
     this.pacer = new Pacer({
       driver,
       launch: (calls) => this.#launch(calls),
-      maybeFail: (call, limits, nowMs) => this.#maybeFailHeld(call, limits, nowMs),
+      maybeExpire: (call, nowMs) => {
+        if (nowMs < this.#waiting.deadlineOf(call)) return false;
+        this.#expire(call);
+        return true;
+      },
       progressed: ({ ticket }, nowMs) => {
         if (this.#order.hasRanges) this.#waiting.restartIdleTimeouts(nowMs);
         else this.#waiting.restartKey(ticket.key, nowMs);
       },
     });
     this.#bursts = new Bursts(this.pacer);
+    driver.beforeTimeouts = () => this.pacer.review();
   }
 
   /** The number of calls that wait for an earlier call, or in a burst. */
@@ -336,34 +341,21 @@ export class OrderedCalls {
   #limitsOf(call: OrderedCall): CallLimits {
     const waiting = this.#waiting;
     waiting.limitOf(call);
-    // A task's requests get no later deadline while in flight, but each starts with the latest.
     return {
       get deadlineMs(): number {
         return waiting.deadlineOf(call);
       },
       get isPatient(): boolean {
-        return call.hasDefaultTimeout && (call.set !== undefined || call.isBesideBurst);
+        return call.isPatient === true;
+      },
+      started: (callId) => {
+        call.callId = callId;
       },
       isSubCall: true,
-      priority: call.priority ?? "single",
+      get priority(): Priority {
+        return call.priority ?? "single";
+      },
     };
-  }
-
-  #maybeFailHeld(call: OrderedCall, { isBurst, isSheddable }: PacingLimits, nowMs: number): boolean {
-    const { core } = this.#driver;
-    const { timeoutMs, step, isWrite } = call;
-    if (nowMs >= this.#waiting.deadlineOf(call)) {
-      this.#expire(call);
-      return true;
-    }
-    if (isBurst !== true) return false;
-    // An exempt call only reports the backlog. The caller of a claim would query its database instead.
-    const isExempt = isSheddable !== true || step.kind === "claim";
-    const queuedSinceMs = isExempt ? nowMs : this.#waiting.limitOf(call).startMs;
-    if (!core.maybeShed({ queuedSinceMs, timeoutMs }, this.pacer.held, nowMs)) return false;
-    core.troubleCounts.refusals++;
-    this.#fail(call, tooManyCalls("Too many calls are queued in this client", isWrite));
-    return true;
   }
 
   #expire(call: OrderedCall): void {
@@ -379,11 +371,7 @@ export class OrderedCalls {
         : "it waited for an earlier call of this client that concerns the same key";
     const message = `Timed out after ${Math.round(call.timeoutMs)} ms (${cause})`;
     const expired = this.#driver.firstConnection.refusal() ?? cacheErrorWithoutStack(code, message);
-    this.#fail(call, withApplied(expired, call.isWrite ? applied : undefined));
-  }
-
-  /** Fails a call that has no request of its own in flight. */
-  #fail(call: OrderedCall, error: CacheError): void {
+    const error = withApplied(expired, call.isWrite ? applied : undefined);
     if (isRemoval(call.step)) {
       const nowMs = this.#driver.nowMs();
       // It is to remove what the earlier calls have stored by now.
@@ -394,7 +382,7 @@ export class OrderedCalls {
       );
     }
     // Invariant 1.
-    if (call.phase === "combined") this.#settle(call, error, undefined);
+    if (isCombined) this.#settle(call, error, undefined);
     else this.#end(call, error);
     this.#startReady();
   }

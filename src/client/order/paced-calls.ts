@@ -3,8 +3,9 @@
 // room for the client's other calls. They start in groups, so that those for one node share a frame.
 //
 // An explicit timeout covers them all. Otherwise an idle timeout applies: each answer extends the deadline of
-// the others, and it does not run while they wait in a queue that moves.
+// the others, and it does not run while they wait in a queue that moves, or while this process is paused.
 
+import { BLOCKED_MS } from "../core/requests/queued-calls.ts";
 import type { ClientDriver } from "../driver/client-driver.ts";
 import type { CallResult } from "../driver/waiters.ts";
 import type { CallSet, OrderedCall } from "./ordered-call.ts";
@@ -19,6 +20,10 @@ const CALLS_MAX = 8_192;
 /** The time allowed per paced call of the client, without an explicit timeout. */
 const KEY_MS = 100;
 const TOTAL_MS_MAX = 600_000;
+/** A review visits all sets, so it is done no more often than this. */
+const REVIEW_MS = 20;
+/** So many bursts at once are no overload, even if each has made the backlog grow. */
+const CALM_BURSTS_MAX = 4;
 
 export interface PacingLimits {
   readonly timeoutMs: number;
@@ -28,45 +33,62 @@ export interface PacingLimits {
   readonly callsMax?: number;
   /** Whether the calls are single ones. @default false */
   readonly isBurst?: boolean;
-  /** Whether load shedding may fail the held calls. @default false */
-  readonly isSheddable?: boolean;
 }
 
 export interface PacerPorts {
   readonly driver: ClientDriver;
   /** Starts the calls now, or when their turn comes. */
   launch(calls: readonly OrderedCall[]): void;
-  /** Fails a held call instead, if its time is over or load shedding picks it. Returns whether it did. */
-  maybeFail(call: OrderedCall, limits: PacingLimits, nowMs: number): boolean;
-  /** Notes an answer to a call of a set that holds calls back. Other calls may wait for the rest. */
+  /** Fails a held call instead, if its time is over. Returns whether it did. */
+  maybeExpire(call: OrderedCall, nowMs: number): boolean;
+  /** Notes an answer to a call of a set. Other calls may wait for the rest. */
   progressed(call: OrderedCall, nowMs: number): void;
 }
 
 /** What the paced calls of one client share. Only {@link PacedCalls} changes the counts. */
 export class Pacer {
   readonly ports: PacerPorts;
-  /** The open sets that have held calls back, and the number of those calls. */
-  sets = 0;
+  /** The open sets, and the number of calls that they have held back. */
+  readonly sets = new Set<PacedCalls>();
   keys = 0;
-  /** The bursts among those sets, and the calls that they hold back now. */
-  bursts = 0;
+  /** The bursts among those sets, oldest first, and the calls that they hold back now. */
+  readonly bursts = new Set<PacedCalls>();
   held = 0;
+  #reviewedMs = 0;
 
   constructor(ports: PacerPorts) {
     this.ports = ports;
   }
 
-  /** How many calls each set may have in flight. It has at least one, whose timeout ends it. */
-  get share(): number {
-    const window = Math.max(2 * GROUP_CALLS, WINDOWS_SHARE * this.ports.driver.core.windows);
-    const sets = Math.max(1, this.sets);
+  /**
+   * How many calls each set may have in flight. It has at least one, whose timeout ends it. A burst slows down
+   * while calls queue, because its callers may answer each result with several calls that cannot wait.
+   */
+  shareOf({ isBurst }: PacingLimits): number {
+    const { core } = this.ports.driver;
+    const window = Math.max(2 * GROUP_CALLS, WINDOWS_SHARE * core.windows) - (isBurst ? core.queued : 0);
+    const sets = Math.max(1, this.sets.size);
     return Math.ceil(Math.max(window, Math.min(sets * GROUP_CALLS, CALLS_MAX)) / sets);
+  }
+
+  /** Brings the deadlines of the requests in flight up to date. Call it before one of them can time out. */
+  review(): void {
+    if (this.sets.size === 0) return;
+    const nowMs = this.ports.driver.nowMs();
+    if (nowMs < this.#reviewedMs + REVIEW_MS) return;
+    const { core } = this.ports.driver;
+    const dueMs = Math.max(this.#reviewedMs, core.deadline());
+    this.#reviewedMs = nowMs;
+    for (const set of this.sets) set.review(nowMs, nowMs - dueMs >= BLOCKED_MS ? nowMs - dueMs : 0);
+    const [oldest] = this.bursts;
+    if (oldest !== undefined)
+      core.noteBursts(this.bursts.size > CALM_BURSTS_MAX ? oldest.startMs : nowMs, this.held, nowMs);
   }
 }
 
 /** A set of calls that share a window and a deadline. */
 export class PacedCalls implements CallSet {
-  startMs = 0;
+  startMs: number;
   /** Whether calls have been added since the last {@link start}. The timeout does not run meanwhile. */
   isFilling = false;
   readonly #pacer: Pacer;
@@ -81,7 +103,7 @@ export class PacedCalls implements CallSet {
   /** The most calls in flight, as of the last group. */
   #window = 0;
   #isLaunching = false;
-  /** Set from the first held call until all calls have ended. `close` waits for that. */
+  /** Set until all calls have ended. `close` waits for that. */
   #release: (() => void) | undefined;
   #endMs = 0;
   /** When a call was last answered; initially, when the set started. */
@@ -91,6 +113,7 @@ export class PacedCalls implements CallSet {
 
   /** @param sinceMs When the first call was made. */
   constructor(pacer: Pacer, limits: PacingLimits, sinceMs: number) {
+    this.startMs = sinceMs;
     this.#announcedMs = sinceMs + limits.timeoutMs;
     this.#pacer = pacer;
     this.#limits = limits;
@@ -101,35 +124,39 @@ export class PacedCalls implements CallSet {
     return Math.min(this.#endMs, this.#progressMs + this.#limits.timeoutMs);
   }
 
-  get announcedMs(): number {
-    return this.isFilling ? this.deadlineMs : this.#announcedMs;
-  }
-
   get isHolding(): boolean {
     return this.#next < this.#held.length;
   }
 
   /** Adds a call that has a place in the order. It starts after {@link start}, or for a later call. */
   hold(call: OrderedCall): void {
-    const pacer = this.#pacer;
-    if (this.#release === undefined) {
-      this.#release = pacer.ports.driver.hold();
-      this.#countOpen(1);
-    }
-    pacer.keys++;
+    this.#add(call);
+    this.#pacer.keys++;
     this.#countHeld(1);
-    call.set = this;
     call.limit ??= this;
     call.pacing = "held";
-    this.#unsettled++;
     this.#held.push(call);
   }
 
   /** Adds a call that its caller starts. It shares the deadline, and takes no room in the window. */
   include(call: OrderedCall): void {
-    call.set = this;
-    this.#unsettled++;
+    this.#add(call);
     this.#launched.push(call);
+  }
+
+  /** Adds a call that was made before any that this set holds, and has started. */
+  adopt(call: OrderedCall): void {
+    this.include(call);
+    call.pacing = "launched";
+    this.#inFlight++;
+  }
+
+  #add(call: OrderedCall): void {
+    call.set = this;
+    if (this.#unsettled++ > 0) return;
+    this.#release = this.#pacer.ports.driver.hold();
+    this.#pacer.sets.add(this);
+    if (this.#limits.isBurst === true) this.#pacer.bursts.add(this);
   }
 
   /** Starts the timeout, and the first calls. Making a million calls can take longer than the timeout. */
@@ -139,7 +166,8 @@ export class PacedCalls implements CallSet {
     this.startMs = nowMs;
     this.#endMs = nowMs + this.#limits.timeoutMs;
     this.#allowFor(this.#unsettled);
-    this.#progressed(nowMs);
+    this.#progressMs = nowMs;
+    this.review(nowMs, 0);
     this.#launch();
   }
 
@@ -149,20 +177,20 @@ export class PacedCalls implements CallSet {
     else if (call.pacing === "launched") this.#inFlight--;
     this.#unsettled--;
     if (result !== undefined && !(result instanceof Error && isTransient(result))) {
-      const nowMs = ports.driver.nowMs();
-      if (this.#release !== undefined) ports.progressed(call, nowMs);
-      this.#progressed(nowMs);
+      this.#progressMs = ports.driver.nowMs();
+      ports.progressed(call, this.#progressMs);
+      this.review(this.#progressMs, 0);
     }
-    if (this.#release === undefined) return;
-    if (this.#unsettled === 0) this.#close(this.#release);
+    if (this.#unsettled === 0) this.#close();
     else if (this.#hasRoom()) this.#launch();
   }
 
-  /** The requests in flight get the new deadline only once it has moved by a quarter of the timeout. */
-  #progressed(nowMs: number): void {
-    this.#progressMs = nowMs;
+  /** The requests in flight get the new deadline only once half of their time is over. */
+  review(nowMs: number, pausedMs: number): void {
+    this.#progressMs = Math.min(nowMs, this.#progressMs + pausedMs);
+    if (this.#announcedMs - nowMs > this.#limits.timeoutMs / 2) return;
     const { deadlineMs } = this;
-    if (deadlineMs - this.#announcedMs < this.#limits.timeoutMs / 4) return;
+    if (deadlineMs <= this.#announcedMs) return;
     this.#announcedMs = deadlineMs;
     this.#dropEnded();
     const callIds = this.#launched.flatMap((call) => (call.hasDefaultTimeout ? call.callId : []));
@@ -180,7 +208,7 @@ export class PacedCalls implements CallSet {
     // Prevent re-entry: a call that fails synchronously gets here again from within the loop below.
     if (this.#isLaunching || !this.isHolding) return;
     this.#isLaunching = true;
-    this.#window = this.#limits.callsMax ?? this.#pacer.share;
+    this.#window = this.#limits.callsMax ?? this.#pacer.shareOf(this.#limits);
     this.#allowFor(this.#pacer.keys);
     while (this.isHolding && this.#hasRoom()) {
       if (this.#launched.length > 2 * (this.#window + this.#inFlight)) this.#dropEnded();
@@ -198,7 +226,7 @@ export class PacedCalls implements CallSet {
       this.#held[this.#next++] = undefined;
       if (call.isSettled) continue;
       // A call that has started early, for a later call of its key, ends by itself.
-      if (!call.ticket.isWanted && ports.maybeFail(call, this.#limits, nowMs)) continue;
+      if (!call.ticket.isWanted && ports.maybeExpire(call, nowMs)) continue;
       call.pacing = "launched";
       call.caller.launched?.();
       this.#countHeld(-1);
@@ -214,11 +242,6 @@ export class PacedCalls implements CallSet {
     return this.#inFlight + group <= this.#window;
   }
 
-  #countOpen(change: number): void {
-    this.#pacer.sets += change;
-    if (this.#limits.isBurst === true) this.#pacer.bursts += change;
-  }
-
   #countHeld(change: number): void {
     if (this.#limits.isBurst === true) this.#pacer.held += change;
   }
@@ -227,11 +250,11 @@ export class PacedCalls implements CallSet {
     this.#launched = this.#launched.filter(({ isSettled }) => !isSettled);
   }
 
-  #close(release: () => void): void {
-    this.#countOpen(-1);
+  #close(): void {
+    this.#pacer.sets.delete(this);
+    this.#pacer.bursts.delete(this);
     this.#pacer.keys -= this.#held.length;
     this.#held.length = this.#next = 0;
-    this.#release = undefined;
-    release();
+    this.#release?.();
   }
 }

@@ -62,9 +62,7 @@ export class WaitingCalls {
     if (!call.hasDefaultTimeout) return deadlineMs;
     const keyMs = this.#keysRestartedMs.size === 0 ? undefined : this.#keysRestartedMs.get(call.ticket.key);
     const restartedMs = Math.max(this.#restartedMs, keyMs ?? this.#restartedMs);
-    // A call that was not held ends with the requests that it waits for. Its task would start too late.
-    const sharedMs = call.pacing === "none" ? call.set?.announcedMs : call.set?.deadlineMs;
-    return Math.max(deadlineMs, sharedMs ?? deadlineMs, restartedMs + call.timeoutMs);
+    return Math.max(deadlineMs, call.set?.deadlineMs ?? deadlineMs, restartedMs + call.timeoutMs);
   }
 
   /** Starts the idle timeouts of the calls on this key again. */

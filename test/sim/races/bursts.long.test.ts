@@ -10,7 +10,7 @@ import { sleep } from "../virtual/timers.ts";
 import { Processors } from "../world/processors.ts";
 import { startScene } from "./client-scene.ts";
 
-const COUNT = 2_500;
+const COUNT = 4_000;
 const SLOWNESS = 20;
 
 type Make = (cache: Cache, index: number) => Promise<unknown>;
@@ -231,7 +231,50 @@ test("a call of a turn with few calls ends at its own timeout, although another 
   expect(ms).toBeLessThan(1_050);
 });
 
-test.each([40, 400])("a lasting overload of %i calls in each turn is shed", async (perTurn) => {
+describe.each([17, 200])("each of %i calls in a turn ends within its own timeout", (count) => {
+  const turn = (cache: Cache) =>
+    failuresOf(times(count, (n) => (n % 2 ? cache.get(`own${n}`) : cache.set(`own${n}`, n))));
+
+  test("when the nodes answer slowly", async () => {
+    const { world, own, msOf } = await startScene();
+    world.connections.processors = new Processors(world.queue, 2, 60_000 / count);
+
+    const ms = await own((cache) => msOf(async () => expect(await turn(cache)).not.toEqual([])));
+
+    expect(ms).toBeLessThan(1_050);
+  });
+
+  test("when a burst of its client fills the queues", async () => {
+    const { own, msOf } = await startSlowScene();
+
+    const ms = await own(async (cache) => {
+      const burst = Promise.all(sets(cache, 2 * COUNT));
+      await sleep(1_500);
+      const turnMs = await msOf(async () => expect(await turn(cache)).toEqual([]));
+      await burst;
+      return turnMs;
+    });
+
+    expect(ms).toBeLessThan(1_050);
+  });
+});
+
+test("get takes turns with the releases of 4,000 locks", async () => {
+  const { own, msOf } = await startSlowScene();
+
+  const ms = await own(async (cache) => {
+    const locks = await Promise.all(times(COUNT, (n) => cache.lock(`k${n}`, { lease: "5m" })));
+    const releases = Promise.all(locks.map((lock) => lock.release()));
+    await sleep(5);
+    const getMs = await msOf(() => cache.get("other"));
+    await releases;
+    return getMs;
+  });
+
+  expect(ms).toBeLessThan(700);
+});
+
+test.each([40, 400, 800])("a lasting overload of %i calls in each turn is shed", async (perTurn) => {
   const { world, own } = await startSlowScene();
   const lateMs: number[] = [];
 

@@ -1,11 +1,14 @@
-// The calls that wait for room in a link's window, in three lanes. Urgent and retried calls go first. Single
-// calls then take turns with those of earlier bulk calls, so that they do not wait behind a bulk call's
-// backlog. A bulk call never overtakes a single call, whose write it may have to see or replace.
+// The calls that wait for room in a link's window, in three lanes. Urgent and retried calls go first, but let
+// a single call pass now and then. Single calls take turns with those of earlier bulk calls, so that they do
+// not wait behind a bulk call's backlog. A bulk call never overtakes a single call.
 //
 // The queue uses intrusive linked lists instead of a Set. Finding the first element of a Set is slow after
 // many deletions, and an overloaded client does that thousands of times a second.
 
 import type { Priority } from "../contract/state-machine-types.ts";
+
+/** After this many urgent calls in a row, a single call goes. Thousands of locks may be released at once. */
+const URGENT_RUN_MAX = 4;
 
 /** The fields of a `Call` that the send queue and load shedding use. */
 export interface QueuedCall {
@@ -24,11 +27,13 @@ export class CallQueue {
   size = 0;
   readonly #lanes = { urgent: new List(), single: new List(), bulk: new List() };
   #isBulkNext = false;
+  #urgentRun = 0;
 
   /** The next call to send; `undefined` when the queue is empty. */
   get next(): QueuedCall | undefined {
     const { urgent, single, bulk } = this.#lanes;
-    if (urgent.first !== undefined) return urgent.first;
+    if (urgent.first !== undefined)
+      return this.#urgentRun < URGENT_RUN_MAX ? urgent.first : (single.first ?? urgent.first);
     if (single.first === undefined || bulk.first === undefined) return single.first ?? bulk.first;
     return this.#isBulkNext && bulk.first.id < single.first.id ? bulk.first : single.first;
   }
@@ -53,6 +58,7 @@ export class CallQueue {
     const lane = call.queueList;
     if (lane !== single && lane !== bulk && lane !== urgent) return;
     if (lane !== urgent) this.#isBulkNext = lane === single;
+    this.#urgentRun = lane === urgent ? this.#urgentRun + 1 : 0;
     lane.delete(call);
     this.size--;
   }

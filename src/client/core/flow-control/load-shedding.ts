@@ -31,7 +31,7 @@ const SERVED_ONE_IN = 8;
 
 export type SheddingState = "calm" | "shedding" | "probing";
 
-export type LateCall = Pick<QueuedCall, "queuedSinceMs" | "timeoutMs">;
+type LateCall = Pick<QueuedCall, "queuedSinceMs" | "timeoutMs">;
 
 /** Times are monotonic milliseconds. */
 export class LoadShedding {

@@ -238,6 +238,19 @@ export class CallTable {
     this.direct.cancel(grouped);
   }
 
+  /** Moves single calls to the bulk lane, so that later single calls do not wait behind them. */
+  makeBulk(callIds: readonly number[]): void {
+    for (const callId of callIds) {
+      const call = this.#open.get(callId);
+      if (call?.priority !== "single") continue;
+      call.priority = "bulk";
+      call.isPatient = true;
+      if (call.queueList === undefined) continue;
+      this.retryPolicy.unqueue(call);
+      call.queuedOn?.load.queue.add(call);
+    }
+  }
+
   /** Extends the deadline of calls. Their timers are left as they are, and are set again when they fire. */
   extend(callIds: readonly number[], deadlineMs: number): void {
     const open = new Set(callIds);

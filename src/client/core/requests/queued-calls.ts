@@ -13,7 +13,7 @@ const MARGIN_MS = 50;
 /** A patient call waits for this long at most. */
 const PATIENT_MS_MAX = 10_000;
 /** A quarter of the default timeout. Shorter pauses of the process count against a patient call. */
-const BLOCKED_MS = 250;
+export const BLOCKED_MS = 250;
 /** An overload lasts until no call has been refused for this long, even if its backlog no longer grows. */
 const OVERLOAD_MS = 1_000;
 

@@ -72,10 +72,10 @@ export class StartGate {
   }
 }
 
-/** Whether the input starts, cancels or extends a call. The streams' own polls for events do not count. */
+/** Whether the input starts or changes a call. The streams' own polls for events do not count. */
 function isOfCaller(input: ClientInput): boolean {
   if (input.kind === "call") return input.request.kind !== "poll";
-  return input.kind === "gets" || input.kind === "cancel" || input.kind === "extend";
+  return input.kind === "gets" || "callIds" in input;
 }
 
 /** Whether the request could cause an event on the watched key or prefix, or the subscribed channel. */

@@ -119,6 +119,17 @@ test("all calls of a burst succeed when making them takes longer than the defaul
   expect(cache.stats().loadsAlone).toBe(0);
 });
 
+test("all takes of a burst succeed when the application blocks for longer than the timeout meanwhile", async () => {
+  await using cluster = await startCluster({ nodes: 3, relays: false });
+  await using cache = await connect(cluster.url, { connectTimeout: 20_000 });
+
+  const takes = times(4_000, (index) => cache.take(`paused:${index}`));
+  await takes[0];
+  block(1_300);
+
+  expect((await Promise.allSettled(takes)).filter(({ status }) => status === "rejected")).toEqual([]);
+});
+
 test("get is refused at once beyond a million calls in a burst, and the others succeed", {
   tags: "soak",
 }, async () => {

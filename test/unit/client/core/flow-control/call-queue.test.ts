@@ -46,6 +46,14 @@ test("CallQueue hands out urgent calls first, and then single and bulk calls in 
   expect(queue.takeAll().map(({ id }) => id)).toEqual([6, 4, 1, 5, 2, 3]);
 });
 
+test("CallQueue hands out a single call after four urgent ones", () => {
+  const queue = new CallQueue();
+  for (const id of [1, 2, 3, 4, 5, 6]) queue.add(call(id, 0, "urgent"));
+  queue.add(call(7));
+
+  expect(queue.takeAll().map(({ id }) => id)).toEqual([1, 2, 3, 4, 7, 5, 6]);
+});
+
 test("CallQueue hands out a bulk call after all single calls that were made before it", () => {
   const queue = new CallQueue();
   for (const each of [call(1), call(2), call(3), call(4, 0, "bulk"), call(5)]) queue.add(each);
