@@ -40,7 +40,8 @@ const ADDED: Additions = {
   pageReply: true,
   replicate: ({ patch }) => patch !== undefined,
   pulledSlots: ({ outcomes, deltas }) => deltas !== undefined || outcomes.includes("large"),
-  promised: ({ history, entry }) =>
+  promised: ({ history, entry, operations }) =>
+    operations.some(({ results }) => results) ||
     history?.senders !== undefined ||
     history?.writes.flat().some(({ isDecided, results }) => isDecided || results) === true ||
     isPartialIntent(entry),
