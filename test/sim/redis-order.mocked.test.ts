@@ -49,9 +49,9 @@ const MUTANTS: readonly [name: string, isUnordered: boolean, Mutant, RegExp][] =
     /back in time/,
   ],
   [
-    "a read joins a lookup that began before it arrived",
+    "a read joins a lookup of an earlier turn",
     false,
-    () => vi.spyOn(SharedLookups.prototype, "noteArrival").mockImplementation(() => {}),
+    () => vi.spyOn(SharedLookups.prototype, "closeRounds").mockImplementation(() => {}),
     /missed/,
   ],
   [
@@ -186,6 +186,45 @@ test.each(MUTANTS)(
   },
   120_000,
 );
+
+test.each([
+  ["GETs", (index: number) => ["get", `k${index}`]],
+  ["MGETs", (index: number) => ["mget", `k${index}`, `k${index + 30}`]],
+])(
+  "Thirty pipelined %s take under three passes, if the node lacks their new values",
+  async (_, commandOf) => {
+    const chance = new Prng(1);
+    const port = new SimulatedConnections(chance, { isUnordered: false, delay: () => chance.float() });
+    const redis = port.connect();
+    const commands = Array.from({ length: 30 }, (_, index) => commandOf(index));
+    const keys = commands.flatMap((words) => words.slice(1));
+    for (const key of keys) await port.finish(send(redis, ["set", key, "v"]));
+    vi.spyOn(port.keyspace, "ownVersion").mockReturnValue(0);
+    const get = vi.spyOn(SharedLookups.prototype, "get");
+
+    await port.finish(send(redis, ...commands));
+
+    expect(get.mock.calls.length).toBeLessThan(3 * keys.length);
+  },
+);
+
+test("A GET behind a local read of a flag does not join a lookup that began before the flag was set", async () => {
+  const port = new SimulatedConnections(new Prng(1), { isUnordered: false, delay: () => 1 });
+  const { keyspace, queue } = port;
+  const get = keyspace.get.bind(keyspace);
+  keyspace.isLocal = (key) => key === "flag";
+  keyspace.get = (key, want, waiter) => {
+    const ms = key === "first" ? 10 : 20;
+    get(key, want, key === "flag" ? waiter : { settle: (got) => queue.after(ms, () => waiter.settle(got)) });
+  };
+  // These fill a new connection's window.
+  const earlier = [["get", "first"], ...Array(31).fill(["get", "value"])];
+
+  const read = send(port.connect(), ...earlier, ["get", "flag"], ["get", "value"]);
+  queue.after(2, () => void send(port.connect(), ["set", "value", "new"], ["set", "flag", "up"]));
+
+  expect(await port.finish(read)).toMatch(/up\r\n\$3\r\nnew\r\n$/);
+});
 
 const COUNT = "local hits = redis.call('incr', KEYS[1]) return { hits, redis.call('pttl', KEYS[1]) }";
 

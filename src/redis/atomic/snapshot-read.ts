@@ -71,10 +71,8 @@ export function readSnapshot(call: Call, context: Parameters<KeyHandler>[1], rea
       const torn = isTooBusy ? all.filter((index) => isByTransaction(stamps[index]!)).slice(0, 1) : all;
       if (torn.length > 0 && (count < PASSES_MIN || nowMs < untilMs)) {
         if (count > 1) releases.push(...torn.map((index) => services.reservations.add([keys[index]!])));
-        pass(
-          count + 1,
-          stamps.map(({ heldVersion = 0 }) => heldVersion),
-        );
+        const versions = stamps.map(({ heldVersion = 0 }) => heldVersion);
+        pass(count + 1, versions);
         return;
       }
       for (const release of releases) release();
@@ -82,10 +80,17 @@ export function readSnapshot(call: Call, context: Parameters<KeyHandler>[1], rea
       else call.done(BUSY);
     });
   };
-  pass(
-    1,
-    keys.slice(0, OWN_VERSIONS_MAX).map((key) => services.keyspace.ownVersion(key)),
-  );
+  const known = keys.slice(0, OWN_VERSIONS_MAX).map((key) => knownVersion(call, key, { services }));
+  pass(1, known);
+}
+
+/** The newest version of rule 1. */
+export function knownVersion(
+  { keyspace }: Call,
+  key: string,
+  { services }: Pick<Context, "services">,
+): number {
+  return Math.max(services.keyspace.ownVersion(key), keyspace.seenVersions?.get(key) ?? 0);
 }
 
 type Stamp = Partial<ReadStamp>;

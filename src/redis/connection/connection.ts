@@ -328,7 +328,6 @@ export class Connection implements SessionOutput, CallListener, Checked {
   #receive(chunk: Buffer): void {
     if (this.#isClosed || this.#isEnding || this.#isInputOver) return;
     this.#parser.push(chunk);
-    this.#lookups.noteArrival();
     this.#receivedBytes += chunk.length;
     this.session.lastMs = this.#ports.services.wallMs();
     this.#process();
@@ -352,6 +351,7 @@ export class Connection implements SessionOutput, CallListener, Checked {
       this.#readOrPause(!stalls.isReadingAhead);
       return;
     }
+    this.#lookups.closeRounds();
     this.#lookups.resume();
     const commandsBefore = services.counters.commandsTotal;
     let hasTime = true;

@@ -6,7 +6,7 @@
 // them wait instead would cost a round trip for each read.
 
 import { monotonicMs } from "../../io/time/clock.ts";
-import { isNewWrite } from "../atomic/snapshot-read.ts";
+import { isNewWrite, knownVersion } from "../atomic/snapshot-read.ts";
 import { Call } from "../calls/command-call.ts";
 import type { Context, Handler } from "../calls/command-context.ts";
 import { runHandler } from "../calls/run-handler.ts";
@@ -58,6 +58,7 @@ export class LookupSequence {
   callDone(ended: Call): void {
     // Only the reply of the first trial is passed on before its buffer is reused.
     if (this.#isBusy || ended !== this.#queue[0]?.trial) ended.keep();
+    if (!this.#isBusy) this.#lookups.closeRounds();
     this.#advance();
   }
 
@@ -71,19 +72,19 @@ export class LookupSequence {
         this.#try(queue[this.#started++]!);
       else break;
     }
-    if (this.#queue.length === 0)
-      [this.#startedMax, this.#hasShownCommit] = [Number.POSITIVE_INFINITY, false];
     this.#isBusy = false;
+    if (this.#queue.length > 0) return;
+    [this.#startedMax, this.#hasShownCommit] = [Number.POSITIVE_INFINITY, false];
+    if (this.#lookups.seenVersions.size > 0) this.#lookups.seenVersions.clear();
   }
 
   #try(lookup: Lookup): void {
     const { call, handler } = lookup;
-    const earlier = lookup.trial?.stamp?.heldVersion ?? 0;
     lookup.trial = new Call(call.spec, call.request, call.keyspace, this);
     this.#run(handler!, lookup.trial, call); // it has started
     lookup.known = undefined;
     if (lookup.trial.isDone) return;
-    lookup.known = Math.max(earlier, this.#context.services.keyspace.ownVersion(call.key(1)));
+    lookup.known = knownVersion(call, call.key(1), this.#context);
     lookup.sinceMs = monotonicMs();
   }
 

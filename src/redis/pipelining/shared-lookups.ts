@@ -3,8 +3,8 @@
 //
 // Invariants:
 // 1. A key has one round of lookups in flight. Of two at once, the later could return the older value.
-// 2. A read is answered by a lookup that began after the read had arrived. It therefore sees every write that
-//    was acknowledged before the client sent it.
+// 2. A read joins only a lookup that began in the same turn. It therefore sees every write that was
+//    acknowledged before the client sent it, or before an earlier read looked at this node's own copy.
 // 3. Reads that want different parts of an entry, such as two fields of a hash, get concurrent lookups. Those
 //    answers count only while they show one version, and the other reads wait for the next round.
 // 4. Each read gets its own copy of an answer, so sharing stops at the connection's `ReplyBudget`.
@@ -19,6 +19,8 @@ import type { ReplyBudget } from "./reply-budget.ts";
 
 /** Lookups in one round of a key. Each may return a large part of the entry. */
 const LOOKUPS_MAX = 16;
+/** The versions of more keys are forgotten, which only makes reads start again more often. */
+const SEEN_MAX = 8_192;
 
 interface Read {
   readonly call: Call;
@@ -36,8 +38,8 @@ interface Queue {
   readonly reads: Read[];
   /** How many reads at the front the round in flight is for. */
   count: number;
-  /** The value of `#arrivals` when that round began; -1 if no read may join it. */
-  arrivals: number;
+  /** The turn in which that round began; -1 if no read may join it. */
+  turn: number;
 }
 
 export interface LookupPorts {
@@ -51,6 +53,7 @@ export class SharedLookups implements Keyspace {
   readonly isPrivateView = false;
   /** The call that the next reads belong to. The connection sets it while it starts a call. */
   reader: Call | undefined;
+  readonly seenVersions = new Map<string, number>();
   /** It changes with CLIENT TRACKING. */
   readonly #keyspace: () => Keyspace;
   readonly #budget: ReplyBudget;
@@ -58,7 +61,7 @@ export class SharedLookups implements Keyspace {
   readonly #queues = new Map<string, Queue>();
   /** The queues whose next round waits for the budget. */
   #paused: Queue[] = [];
-  #arrivals = 0;
+  #turn = 0;
 
   constructor(keyspace: () => Keyspace, budget: ReplyBudget, ports: LookupPorts) {
     this.#keyspace = keyspace;
@@ -66,14 +69,14 @@ export class SharedLookups implements Keyspace {
     this.#ports = ports;
   }
 
-  /** Notes that the connection has received more requests, which the lookups in flight are too old for. */
-  noteArrival(): void {
-    this.#arrivals++;
+  /** Begins a turn: the lookups in flight are too old for the reads that start from now on. */
+  closeRounds(): void {
+    this.#turn++;
   }
 
   /** Leaves the waiting reads unanswered, because their calls start again. */
   discardAll(): void {
-    this.noteArrival();
+    this.closeRounds();
     for (const { reads } of this.#queues.values()) for (const read of reads) read.waiter = undefined;
   }
 
@@ -94,7 +97,7 @@ export class SharedLookups implements Keyspace {
       else this.#nextRound(this.#open(key, read));
       return;
     }
-    const mayJoin = queue.count === queue.reads.length && queue.arrivals === this.#arrivals;
+    const mayJoin = queue.count === queue.reads.length && queue.turn === this.#turn;
     if (mayJoin && isSame(want, queue.reads[0]!.want)) queue.count++;
     queue.reads.push(read);
   }
@@ -117,7 +120,7 @@ export class SharedLookups implements Keyspace {
   }
 
   #open(key: string, read: Read): Queue {
-    const queue = { key, reads: [read], count: 1, arrivals: this.#arrivals };
+    const queue = { key, reads: [read], count: 1, turn: this.#turn };
     this.#queues.set(key, queue);
     return queue;
   }
@@ -125,7 +128,7 @@ export class SharedLookups implements Keyspace {
   #nextRound(queue: Queue): void {
     const [first] = queue.reads;
     queue.count = queue.reads.length;
-    queue.arrivals = -1;
+    queue.turn = -1;
     if (first === undefined) this.#queues.delete(queue.key);
     else if (!this.#maybeCharge(first)) this.#paused.push(queue);
     else if (queue.reads.every(({ want }) => isSame(want, first.want))) this.#lookUpOnce(queue);
@@ -134,7 +137,7 @@ export class SharedLookups implements Keyspace {
 
   /** Runs a round for reads that all want the same. */
   #lookUpOnce(queue: Queue): void {
-    queue.arrivals = this.#arrivals;
+    queue.turn = this.#turn;
     this.#keyspace().get(queue.key, queue.reads[0]!.want, {
       settle: (answer) => this.#deliver(queue, () => answer, 1),
     });
@@ -164,6 +167,9 @@ export class SharedLookups implements Keyspace {
 
   /** Answers the reads of a round, or as many as the budget allows, and goes on with the others. */
   #deliver(queue: Queue, answerAt: (index: number) => Answer, lookupCount: number): void {
+    const first = answerAt(0);
+    if (this.seenVersions.size === SEEN_MAX) this.seenVersions.clear();
+    if (first.kind === "got") this.seenVersions.set(queue.key, first.heldVersion ?? 0);
     let index = 0;
     do {
       if (index >= lookupCount) this.#countShared(queue.key, answerAt(index));
