@@ -22,6 +22,8 @@ import type { OrderedCall } from "./ordered-call.ts";
 
 /** The share of its timeout that a call may lose by being in a list. */
 const LOST_SHARE_MAX = 1 / 4;
+/** A list yields one event. So a few waiting calls go one by one, unless they only set or count. */
+const MIXED_CALLS_MIN = 4;
 const TAKE: ListedCall = { read: { want: "value", select: undefined }, change: DELETE, keeping: undefined };
 const NO_VALUE = new Uint8Array(0);
 
@@ -65,7 +67,8 @@ export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | unde
     calls.push(next);
     listed.push(own);
   }
-  if (calls.length < 2) return undefined;
+  if (calls.length < (isPlainSet(listed[0]) || listed.every(isCounting) ? 2 : MIXED_CALLS_MIN))
+    return undefined;
   const list = { type: "list", calls: listed } as const;
   return { calls, run: () => send(list, calls, ports) };
 }
@@ -147,6 +150,10 @@ function isPlainSet(
   call: ListedCall | undefined,
 ): call is ListedCall & { change: Extract<ListedCall["change"], { type: "set" }> } {
   return call?.change?.type === "set" && call.change.condition === "none" && call.keeping === undefined;
+}
+
+function isCounting({ change }: ListedCall): boolean {
+  return change === undefined || change.type === "increment" || change.type === "rateLimit";
 }
 
 /** A value that the next call replaces need not be sent. */

@@ -121,14 +121,27 @@ test("a list ends before its values or its results exceed their bound", async ()
       ...pairs,
       cache.set("k", "x".repeat(LIST_BYTES_MAX + 1)),
       cache.take("k"),
-      cache.has("k"),
+      ...times(3, () => cache.has("k")),
     ]);
   });
 
   expect(reads.slice(0, 36)).toEqual(times(12, (n) => [true, value(n), value(n)]).flat());
-  expect(reads.slice(36)).toEqual([true, "x".repeat(LIST_BYTES_MAX + 1), false]);
+  expect(reads.slice(36)).toEqual([true, "x".repeat(LIST_BYTES_MAX + 1), false, false, false]);
   // A proposal carries a value and the results.
   expect(Math.max(...frames())).toBeLessThan(2 * LIST_BYTES_MAX + 1_000);
+});
+
+test("watch reports each of a few different calls that wait for their key", async () => {
+  const { own } = await startScene();
+
+  const types = await own(async (cache) => {
+    const events = cache.watch("k")[Symbol.asyncIterator]();
+    const next = times(3, () => events.next());
+    await Promise.all([cache.set("k", 1), cache.delete("k"), cache.set("k", 2)]);
+    return (await Promise.all(next)).map(({ value }) => value.type);
+  });
+
+  expect(types).toEqual(["set", "delete", "set"]);
 });
 
 test("a list of sets carries only the last value", async () => {
