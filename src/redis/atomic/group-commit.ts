@@ -12,6 +12,8 @@ import { asMaybeApplied } from "../keyspace/fan-out.ts";
 import { release, reserve } from "../keyspace/key-reservations.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
+import { errorOf } from "../protocol/errors.ts";
+import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { GroupDelete } from "./group-delete.ts";
 import { type AtomicRun, attempt, type Outcome } from "./optimistic-commit.ts";
 
@@ -24,12 +26,19 @@ const PAUSE_MS_MAX = 32;
 /** Maximum transactions and scripts in one group commit, and the time limit for adding more to it. */
 const BATCH_MAX = 256;
 const BATCH_MS_MAX = 5;
+const BUSY = new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
 
 /** A transaction or script that waits to run. */
 interface Job {
   readonly atomic: AtomicRun<unknown>;
   resolve(outcome: Outcome<unknown>): void;
   reject(error: unknown): void;
+}
+
+/** The reply of one command that has run as a transaction. */
+export function replyTo(outcome: Outcome<Reply>, isWrite: boolean): Reply {
+  if (outcome.kind === "done") return outcome.result;
+  return outcome.kind === "failed" ? errorOf(outcome.failure, isWrite) : BUSY;
 }
 
 /** Runs commands on a private view and commits their writes atomically, retrying on conflict. */
@@ -80,7 +89,7 @@ class GroupCommit {
   async drain(done: () => void): Promise<void> {
     const { edits } = this.#jobs[0]!.atomic.context.services;
     while (this.#jobs.length > 0) {
-      for (const key of this.#keys) await new Promise<void>((resolve) => edits.enter(key, resolve));
+      for (const key of this.#keys) await edits.enter(key);
       try {
         this.#settle(await this.#commitBatch());
       } catch (error) {

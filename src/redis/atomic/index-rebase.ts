@@ -4,10 +4,10 @@
 
 import { Collection } from "../../core/collections/collection.ts";
 import { compareBytes } from "../../core/collections/collection-format.ts";
-import { askAll, failureOf } from "../keyspace/fan-out.ts";
+import { readEach } from "../keyspace/fan-out.ts";
 import { release, reserve } from "../keyspace/key-reservations.ts";
+import type { Got, Waiter } from "../keyspace/keyspace.ts";
 import type { PendingWrite } from "../keyspace/transaction-view.ts";
-import { NOT_FOUND } from "../protocol/values.ts";
 import { type CommitPorts, type Committed, commitWrites, type Item, itemOf } from "./commit-writes.ts";
 
 /** A round fails only if it outlasts its reservation. After this many, the script runs again. */
@@ -34,20 +34,15 @@ async function rebaseAll(
   items: readonly Item[],
 ): Promise<Item[] | Exclude<Committed, "written">> {
   const rebased: Item[] = [];
-  const answers = await askAll(items, (item, waiter) => {
-    const settle: typeof waiter.settle = (answer) => {
-      if (answer.kind === "got" && answer.found === item.ifVersion > 0) {
-        const { key, value, format, expiresAt, attributes = answer.attributes } = item;
-        const read = view.asRead(key)!; // a key is read before it is written
-        const write = rebase({ value, format, expiresAt }, { read, current: answer });
-        if (write !== undefined)
-          rebased.push(itemOf(key, answer.found ? answer.version : 0, { ...write, attributes }));
-      }
-      waiter.settle(answer.kind === "got" ? NOT_FOUND : answer);
-    };
-    services.keyspace.get(item.key, "entry", { settle }, "quorum");
-  });
-  return failureOf(answers) ?? (rebased.length === items.length ? rebased : "changed");
+  const take = (current: Got, item: Item): undefined => {
+    if (current.found !== item.ifVersion > 0) return;
+    const { key, value, format, expiresAt, attributes = current.attributes } = item;
+    const read = view.asRead(key)!; // a key is read before it is written
+    const write = rebase({ value, format, expiresAt }, { read, current });
+    if (write) rebased.push(itemOf(key, current.found ? current.version : 0, { ...write, attributes }));
+  };
+  const get = ({ key }: Item, waiter: Waiter): void => services.keyspace.get(key, "entry", waiter, "quorum");
+  return (await readEach(items, get, take)) ?? (rebased.length === items.length ? rebased : "changed");
 }
 
 /** Returns `write` plus the members that were added since `read`; `undefined` after any other change. */

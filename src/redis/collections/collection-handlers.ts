@@ -3,15 +3,15 @@
 
 import type { Failure } from "../../core/messages/replies.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
-import { runAtomically } from "../atomic/group-commit.ts";
+import { replyTo, runAtomically } from "../atomic/group-commit.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Context, Handler } from "../calls/command-context.ts";
 import { runOne } from "../calls/run-handler.ts";
-import { ask, askAll, failureOf } from "../keyspace/fan-out.ts";
+import { ask, readEach } from "../keyspace/fan-out.ts";
+import type { Waiter } from "../keyspace/keyspace.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { errorOf } from "../protocol/errors.ts";
-import { ErrorReply, type Reply } from "../protocol/reply.ts";
-import { NOT_FOUND } from "../protocol/values.ts";
+import type { Reply } from "../protocol/reply.ts";
 import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
 import { type CollectionCommand, keyHandlerOf, type ReadCommand } from "./collection-command-runner.ts";
 import { checkSourceSizes, checksSourceSizes } from "./source-size-limit.ts";
@@ -51,7 +51,7 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
     const isLarge = bytes > CONCURRENT_BYTES_MAX && !call.keyspace.isPrivateView;
     if (!isLarge) return runOne(call, run, call.keyspace, context);
     const { edits } = context.services;
-    await new Promise<void>((resolve) => edits.enter(LARGE_READS, resolve));
+    await edits.enter(LARGE_READS);
     return runAsTransaction(readingInSteps(onKeyspace, bytes), call, context).finally(() => {
       // Until the client has read it, the reply takes as much memory as the sources.
       void context.session.drained().then(() => edits.leave(LARGE_READS));
@@ -68,13 +68,9 @@ function readingInSteps(handler: Handler, bytes: number): Handler {
   return async (call, context) => {
     const keys = keyIndexes(call.spec, call.request).map((index) => call.key(index));
     const step = Math.ceil((keys.length * CONCURRENT_BYTES_MAX) / bytes);
+    const get = (key: string, waiter: Waiter): void => call.keyspace.get(key, "entry", waiter);
     while (keys.length > 0) {
-      const answers = await askAll(
-        keys.splice(0, step),
-        (key, waiter) => call.keyspace.get(key, "entry", waiter),
-        (answer) => (answer.kind === "got" ? NOT_FOUND : answer),
-      );
-      const failure = failureOf(answers);
+      const failure = await readEach(keys.splice(0, step), get);
       if (failure !== undefined) return errorOf(failure, false);
     }
     return runOne(call, handler, call.keyspace, context);
@@ -98,7 +94,5 @@ async function runAsTransaction(handler: Handler, call: Call, context: Context):
     ...{ keyspace, context, watched: new Map(), writes },
     run: (view, frozen) => runOne({ spec, request }, handler, view, frozen),
   });
-  if (outcome.kind === "done") return outcome.result;
-  if (outcome.kind === "failed") return errorOf(outcome.failure, isWrite(spec));
-  return new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
+  return replyTo(outcome, isWrite(spec));
 }

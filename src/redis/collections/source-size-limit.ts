@@ -5,11 +5,10 @@ import { type Header, headerOf } from "../../core/collections/collection-format.
 import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Services } from "../calls/command-context.ts";
-import { askAll, failureOf } from "../keyspace/fan-out.ts";
-import type { Answer } from "../keyspace/keyspace.ts";
+import { readEach } from "../keyspace/fan-out.ts";
+import type { Got } from "../keyspace/keyspace.ts";
 import { type CommandSpec, keyIndexes } from "../protocol/command-table.ts";
 import { commandErrorOf, limitError } from "../protocol/errors.ts";
-import { NOT_FOUND } from "../protocol/values.ts";
 
 /** Maximum total members of the collections that one command reads. More would stall the node. */
 const OPENED_MEMBERS_MAX = 524_288;
@@ -47,13 +46,8 @@ export async function checkSourceSizes(call: Call, { keyspace, valueBytesMax }: 
   const keys = [...new Set(indexes.map((index) => call.key(index)))];
   if (keys.length <= UNCHECKED_KEYS_MAX) return 0;
   const sizes: Size[] = [];
-  const noteSize = (answer: Answer): Answer => {
-    if (answer.kind !== "got") return answer;
-    sizes.push(headerOf(answer) ?? { count: 0, byteLength: answer.value.length });
-    return NOT_FOUND;
-  };
-  const answers = await askAll(keys, (key, waiter) => keyspace.get(key, OUTLINE, waiter), noteSize);
-  const failure = failureOf(answers);
+  const note = (got: Got) => void sizes.push(headerOf(got) ?? { count: 0, byteLength: got.value.length });
+  const failure = await readEach(keys, (key, waiter) => keyspace.get(key, OUTLINE, waiter), note);
   if (failure !== undefined) throw commandErrorOf(failure, false);
   return checkTotalSize(sizes, valueBytesMax);
 }

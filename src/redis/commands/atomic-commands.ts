@@ -1,6 +1,6 @@
 // Commands that change several keys, such as MSET, DEL and RENAME, run as a transaction of their own.
 
-import { runAtomically } from "../atomic/group-commit.ts";
+import { replyTo, runAtomically } from "../atomic/group-commit.ts";
 import { ATOMIC_KEYS_MAX, type Outcome } from "../atomic/optimistic-commit.ts";
 import { prefetch } from "../atomic/prefetch.ts";
 import type { Call } from "../calls/command-call.ts";
@@ -16,7 +16,6 @@ const ATOMIC_DELETES_MAX = 1_000;
 /** Nor is one of more bytes, because a commit reads and replicates the old values. */
 const ATOMIC_DELETE_BYTES_MAX = 1024 * 1024;
 
-const BUSY = new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
 const TOO_MANY_KEYS = new ErrorReply(
   `ERR a command may write at most ${ATOMIC_KEYS_MAX} keys, because it is atomic: split it`,
 );
@@ -44,8 +43,7 @@ function inTransaction(handler: Handler): Handler {
     const keys = keysOf(call);
     if (keys.length > ATOMIC_KEYS_MAX) return TOO_MANY_KEYS;
     const outcome = await commit(call, context, keys, (view, frozen) => runOne(call, handler, view, frozen));
-    if (outcome.kind === "done") return outcome.result;
-    return outcome.kind === "failed" ? errorOf(outcome.failure, true) : BUSY;
+    return replyTo(outcome, true);
   };
 }
 

@@ -7,13 +7,13 @@
 import { OUTLINE } from "../../core/collections/selection.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Entry } from "../../core/messages/values.ts";
-import { runAtomically } from "../atomic/group-commit.ts";
+import { replyTo, runAtomically } from "../atomic/group-commit.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Context, KeyHandler } from "../calls/command-context.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Attributed } from "../keyspace/stored-content.ts";
 import { errorOf, replyToError } from "../protocol/errors.ts";
-import { ErrorReply, type Reply } from "../protocol/reply.ts";
+import type { Reply } from "../protocol/reply.ts";
 import { formatOf, stringOf } from "../protocol/values.ts";
 
 /** The entry that a key holds before an edit. `expiresAt` is 0 if the entry never expires. */
@@ -32,8 +32,6 @@ export interface Edit {
 type Modify = (stored: StoredEntry | undefined) => Edit;
 
 type EditContext = Parameters<KeyHandler>[1];
-
-const BUSY = new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
 
 /** Runs a read-modify-write on a string. Replies with WRONGTYPE if the key holds another type. */
 export function edit(call: Call, context: EditContext, key: string, modify: Modify): undefined {
@@ -72,10 +70,7 @@ function start(plan: EditPlan, editContext: EditContext): void {
   const context = editContext as Context;
   const run = (view: Keyspace): Promise<Reply> => new Promise((resolve) => applyTo(view, plan, resolve));
   runAtomically({ keyspace, context, watched: new Map(), writes: [key], run }).then(
-    (outcome) => {
-      if (outcome.kind === "done") call.done(outcome.result);
-      else call.done(outcome.kind === "failed" ? errorOf(outcome.failure, true) : BUSY);
-    },
+    (outcome) => call.done(replyTo(outcome, true)),
     (error: unknown) => call.fail(error, context.services.onBug),
   );
 }

@@ -5,14 +5,13 @@ import { WHOLE_IF_SMALL } from "../../core/collections/selection.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import type { Context } from "../calls/command-context.ts";
 import { runOne } from "../calls/run-handler.ts";
-import { askAll, failureOf, retryOnTimeout } from "../keyspace/fan-out.ts";
-import type { Answer, Got, Waiter } from "../keyspace/keyspace.ts";
+import { readEach, retryOnTimeout } from "../keyspace/fan-out.ts";
+import type { Got } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
 import { specOf } from "../protocol/command-table.ts";
 import { errorOf, limitReply, localFailure } from "../protocol/errors.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
-import { NOT_FOUND } from "../protocol/values.ts";
 import { type KeyPage, type Listing, listingKey, type Missing } from "../scripts/worker-messages.ts";
 import { COUNT_MAX, LISTING_COMMANDS } from "./scan-commands.ts";
 
@@ -115,31 +114,30 @@ export class ScriptInputs {
     );
   }
 
-  #read(view: KeyView, keys: readonly string[]): Promise<ErrorReply | undefined> {
+  async #read(view: KeyView, keys: readonly string[]): Promise<ErrorReply | undefined> {
     const unread = [...new Set(keys)].filter((key) => !this.entries.has(key));
-    return readEach(
+    const failure = await readEach(
       unread,
       (key, waiter) => view.get(key, this.#wantsWhole ? "entry" : WHOLE_IF_SMALL, waiter),
-      (key, reply) => {
+      (reply, key) => {
         this.#valueBytes += reply.value.length;
         if (this.#valueBytes > ENTRIES_BYTES_MAX) return TOO_LARGE;
         // Copy the value: `postMessage` would clone its whole backing buffer.
         this.entries.set(key, { ...reply, value: new Uint8Array(reply.value) });
-        return reply;
+        return undefined;
       },
     );
+    return failure && errorOf(failure, false);
   }
 
-  #lookUp(view: KeyView, keys: readonly string[]): Promise<ErrorReply | undefined> {
+  async #lookUp(view: KeyView, keys: readonly string[]): Promise<ErrorReply | undefined> {
     const { keyspace } = this.#context.services;
-    return readEach(
+    const failure = await readEach(
       keys,
       retryOnTimeout((key, waiter) => keyspace.get(key, "exists", waiter)),
-      (key, reply) => {
-        this.existing.set(key, reply.found && !view.dropped.has(key));
-        return reply;
-      },
+      ({ found }, key) => void this.existing.set(key, found && !view.dropped.has(key)),
     );
+    return failure && errorOf(failure, false);
   }
 
   async #list({ database, words: [name = "", first = "", ...options] }: Listing): Promise<void> {
@@ -172,20 +170,4 @@ export class ScriptInputs {
     const [cursor, keys] = (isScan ? reply : ["0", reply]) as [string, (Buffer | string)[]];
     return { cursor, keys: keys.map((key) => Buffer.from(key).toString("latin1")) };
   }
-}
-
-/** Reads the keys with bounded concurrency. `take` returns its reply, or a failure to stop the reads. */
-async function readEach(
-  keys: readonly string[],
-  get: (key: string, waiter: Waiter) => void,
-  take: (key: string, reply: Got) => Answer,
-): Promise<ErrorReply | undefined> {
-  const answers = await askAll(
-    keys,
-    (key, waiter) =>
-      get(key, { settle: (answer) => waiter.settle(answer.kind === "got" ? take(key, answer) : answer) }),
-    (answer) => (answer.kind === "got" ? NOT_FOUND : answer),
-  );
-  const failure = failureOf(answers);
-  return failure && errorOf(failure, false);
 }

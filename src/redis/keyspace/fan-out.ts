@@ -3,8 +3,9 @@
 import type { Failure } from "../../core/messages/replies.ts";
 import { fastMonotonicMs } from "../../io/time/clock.ts";
 import { setImmediate } from "../../io/time/real-timers.ts";
+import { NOT_FOUND } from "../protocol/values.ts";
 import { ReadWindow } from "./concurrency-window.ts";
-import type { Answer, Waiter } from "./keyspace.ts";
+import type { Answer, Got, Waiter } from "./keyspace.ts";
 
 /** Limit on the in-flight key operations of one request. A node also limits the total over all clients. */
 const IN_FLIGHT_MAX = 2_048;
@@ -125,6 +126,17 @@ export function askAll<T>(
   keep?: (answer: Answer) => Answer,
 ): Promise<readonly Answer[]> {
   return new Promise((resolve) => new FanOut(items, start, { done: resolve, keep }).run());
+}
+
+/** Reads with bounded concurrency and keeps no value. `take` sees each entry, and may fail to stop the reads. */
+export async function readEach<T>(
+  items: readonly T[],
+  get: (item: T, waiter: Waiter) => void,
+  take: (entry: Got, item: T) => Failure | undefined = () => undefined,
+): Promise<Failure | undefined> {
+  const start = (item: T, waiter: Waiter): void =>
+    get(item, { settle: (got) => waiter.settle((got.kind === "got" && take(got, item)) || got) });
+  return failureOf(await askAll(items, start, (answer) => (answer.kind === "got" ? NOT_FOUND : answer)));
 }
 
 /** Wraps an idempotent operation of a long job, so that one stall of a node does not fail the whole job. */

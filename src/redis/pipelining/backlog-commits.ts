@@ -120,7 +120,7 @@ export class BacklogCommits {
       const jobs = group.splice(0, fittingCount(group));
       // Other transactions lock in the same order, which avoids deadlock.
       const keys = [...new Set(jobs.flatMap((job) => job.keys))].sort();
-      for (const key of keys) await new Promise<void>((resolve) => edits.enter(key, resolve));
+      for (const key of keys) await edits.enter(key);
       const outcome = await this.#commit(jobs, keys).catch((error: unknown) => {
         onBug(error);
         return { kind: "failed", failure: BUG } as const;
