@@ -1,5 +1,5 @@
 // A burst is the calls with the default timeout that one turn of the event loop makes, if they are more than
-// the windows hold, as in a script's `Promise.all`. It is paced like a bulk call (`paced-calls.ts`), and shares
+// the windows hold, as in a script's `Promise.all`. It is paced like a bulk call (`paced-calls.ts`), with
 // its idle timeout. The calls of a smaller turn keep their own deadlines, also beside a burst.
 //
 // A turn's first calls start at once. The next one begins the burst, which adopts them and holds the rest.

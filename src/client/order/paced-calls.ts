@@ -61,8 +61,8 @@ export class Pacer {
   }
 
   /**
-   * How many calls each set may have in flight. It has at least one, whose timeout ends it. A burst slows down
-   * while calls queue, because its callers may answer each result with several calls that cannot wait.
+   * How many calls each set may have in flight. It has at least one, whose timeout ends it. A burst slows
+   * down while calls queue, because its callers may answer each result with several calls that cannot wait.
    */
   shareOf({ isBurst }: PacingLimits): number {
     const { core } = this.ports.driver;

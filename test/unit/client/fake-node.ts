@@ -9,6 +9,7 @@ import type { ClientReply, Topology } from "../../../src/core/messages/replies.t
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import type { ValueFormat } from "../../../src/core/messages/values.ts";
 import { computeRingId, ringParameters } from "../../../src/core/ring/ring.ts";
+import { type ListResult, packResults } from "../../../src/core/write/list-results.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import type { Link, LinkHandlers } from "../../../src/io/links/link.ts";
 import { LinkAcceptor } from "../../../src/io/links/link-acceptor.ts";
@@ -248,6 +249,14 @@ export class FakeCluster {
 
   #write(request: Extract<Request, { kind: "write" }>): ClientReply {
     const { id, key, change } = request;
+    if (change.type === "list") {
+      const results = change.calls.map(({ read, change: own }) =>
+        own === undefined
+          ? this.execute({ kind: "get", id, key, want: read?.want ?? "value" } as Request)
+          : this.#write({ ...request, change: own }),
+      );
+      return { kind: "written", id, outcome: true, results: packResults(results as ListResult[]) };
+    }
     const held = this.#live(key);
     const expiresAt =
       change.type === "put"
