@@ -241,7 +241,7 @@ export function numberIn(entry: Pick<Entry, "value" | "format">): number | undef
 
 /** Marks a tombstone (in its `format` field) whose delete found no value, so a retry also returns false. */
 export const FOUND_NOTHING: ValueFormat = 1;
-/** Marks the tombstone of a transaction that created the key and deleted it again, which watchers must hear. */
+/** Marks the tombstone of a key that one transaction created and deleted. Watchers must hear of it. */
 export const FOUND_OWN_VALUE: ValueFormat = 2;
 
 /**

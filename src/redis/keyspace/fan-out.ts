@@ -128,7 +128,7 @@ export function askAll<T>(
   return new Promise((resolve) => new FanOut(items, start, { done: resolve, keep }).run());
 }
 
-/** Reads with bounded concurrency and keeps no value. `take` sees each entry, and may fail to stop the reads. */
+/** Reads with bounded concurrency and keeps no value. `take` sees each entry; its failure ends the reads. */
 export async function readEach<T>(
   items: readonly T[],
   get: (item: T, waiter: Waiter) => void,
