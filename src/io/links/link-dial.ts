@@ -104,14 +104,14 @@ class Dial {
 
   #onResponse(head: ResponseHead): void {
     const { status, headers } = head;
-    const limit = headers.get(LIMIT_HEADER);
+    const [limit, fault] = [headers.get(LIMIT_HEADER), headers.get(FAULT_HEADER)];
     // A proxy whose node is down answers 502, 503 or 504.
     const isUnavailable = status >= 502 && status <= 504;
     if (this.#upgrade.isAcceptedBy(head)) this.#greet(head);
-    else if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(headers.get(FAULT_HEADER)));
+    else if (fault !== undefined) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(fault));
     else if (isConnectionLimit(limit)) this.#fail("ERR_UNREACHABLE", CONNECTION_LIMITS[limit]);
     else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
-    else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is not a Ringhold node`);
+    else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status}: ${NO_WEBSOCKET}`);
   }
 
   #greet({ rest }: ResponseHead): void {
@@ -264,6 +264,7 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
 }
 
 const MAY_WANT_TLS = "the node may require TLS";
+const NO_WEBSOCKET = "it is not a Ringhold node, or a proxy on the way does not pass WebSocket upgrades";
 
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "nothing listens there",

@@ -1,4 +1,4 @@
-// Serves a link on which a command reads one of the node's HTTP pages (`local/page-over-link.ts`). Such a
+// Serves a link on which a command reads one of the node's HTTP pages (`local/admin-command.ts`). Such a
 // link does not count as a client, and gets only one reply.
 
 import type { Access, Link, LinkHandlers } from "../../io/links/link.ts";

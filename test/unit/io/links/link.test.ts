@@ -255,13 +255,15 @@ describe("dialLink rejects", () => {
     expect(error.message).toMatch("did not prove");
   });
 
-  test("a plain HTTP server with ERR_PROTOCOL and its status", async () => {
-    const address = await listen(createServer((_request, response) => response.writeHead(418).end()));
+  // A node with a secret answers 401 if a proxy has removed the upgrade from the request.
+  test.for([401, 418])("a plain HTTP server with ERR_PROTOCOL and its status %i", async (status) => {
+    const address = await listen(createServer((_request, response) => response.writeHead(status).end()));
 
     const error = await failureOf(dial(address));
 
     expect(error.code).toBe("ERR_PROTOCOL");
-    expect(error.message).toMatch(`${address}: it answered with HTTP status 418 and is not a Ringhold node`);
+    expect(error.message).toMatch(`${address}: it answered with HTTP status ${status}`);
+    expect(error.message).toMatch("not a Ringhold node, or a proxy on the way does not pass WebSocket");
   });
 
   test("a server that speaks no HTTP with ERR_PROTOCOL", async () => {
