@@ -20,16 +20,18 @@ export function checkCollections(
   ms: number,
 ): readonly Finding[] {
   const findings = new Map<string, Finding>();
-  for (const [id, { largeCollections = [] }] of now) {
-    const earlier = before.get(id);
+  for (const [node, { largeCollections = [] }] of now) {
+    const earlier = before.get(node);
     if (earlier === undefined || ms <= 0) continue;
-    for (const { key, bytes, writesTotal } of largeCollections) {
-      const counted = earlier.largeCollections?.find((each) => each.key === key)?.writesTotal ?? 0;
+    for (const { id, key, bytes, writesTotal } of largeCollections) {
+      const same = earlier.largeCollections?.find((each) => each.id === id && each.key === key);
+      const counted = same?.writesTotal ?? 0;
       // If the write counter went down, the node has reset it. All counted writes are then new.
       const writes = writesTotal >= counted ? writesTotal - counted : writesTotal;
       const rate = (1_000 * writes) / ms;
       if (writes < WRITES_MIN || rate * bytes < BYTES_PER_SECOND_MIN) continue;
-      const what = `the collection ${JSON.stringify(describeKey(key))} has ${formatBytes(bytes)} and is rewritten ${countOf(Math.ceil(rate), "time")} a second`;
+      const name = key === "" ? "a collection" : `the collection ${JSON.stringify(describeKey(key))}`;
+      const what = `${name} has ${formatBytes(bytes)} and is rewritten ${countOf(Math.ceil(rate), "time")} a second`;
       const cure =
         "split it over several keys, or write no other key in the same MULTI or script: that rewrites all of it";
       findings.set(key, { degree: "risk", what, cure });

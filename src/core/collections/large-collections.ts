@@ -13,6 +13,9 @@ const KEYS_MAX = 32;
 const REPORTED_MS = 60_000;
 
 export interface LargeCollection {
+  /** Identifies the collection while this node tracks it. */
+  readonly id: number;
+  /** "" if the user may not read it. */
   readonly key: string;
   readonly bytes: number;
   /** How many whole versions of the key this node has stored since it began to track the key. */
@@ -22,6 +25,7 @@ export interface LargeCollection {
 export class LargeCollections {
   /** The large collections by key, least recently written first. */
   readonly #keys = new Map<string, { readonly status: LargeCollection; readonly atMs: number }>();
+  #nextId = 0;
 
   stored(entry: Entry, monoMs: number): void {
     if ((entry.value?.length ?? 0) <= LARGE_COLLECTION_BYTES) return;
@@ -29,9 +33,9 @@ export class LargeCollections {
     const bytes = content.value?.length ?? 0;
     if (bytes <= LARGE_COLLECTION_BYTES || collectionKindOf(content) === undefined) return;
     const { key } = entry;
-    const writesTotal = (this.#keys.get(key)?.status.writesTotal ?? 0) + 1;
+    const { id, writesTotal } = this.#keys.get(key)?.status ?? { id: this.#nextId++, writesTotal: 0 };
     this.#keys.delete(key);
-    this.#keys.set(key, { status: { key, bytes, writesTotal }, atMs: monoMs });
+    this.#keys.set(key, { status: { id, key, bytes, writesTotal: writesTotal + 1 }, atMs: monoMs });
     if (this.#keys.size > KEYS_MAX) this.#keys.delete(this.#keys.keys().next().value!);
   }
 

@@ -22,12 +22,12 @@ export function filterScanReply(reply: ScanReply, access: Access): ScanReply {
 
 /** Removes the names of keys that the user may not read from a status. */
 export function filterStatus(status: NodeStatus, grants: Grants | undefined): NodeStatus {
-  const { largeSlot, largeCollections = [], ...rest } = status;
-  const collections = largeCollections.filter(({ key }) => maySeeKey(grants, key));
-  const keyPrefix = largeSlot && maySeeKey(grants, largeSlot.keyPrefix) ? largeSlot.keyPrefix : "";
+  const { largeSlot, largeCollections } = status;
+  const shown = (key: string): string => (maySeeKey(grants, key) ? key : "");
+  const collections = largeCollections?.map((each) => ({ ...each, key: shown(each.key) }));
   return {
-    ...rest,
-    ...(largeSlot && { largeSlot: { ...largeSlot, keyPrefix } }),
-    ...(collections.length > 0 && { largeCollections: collections }),
+    ...status,
+    ...(largeSlot && { largeSlot: { ...largeSlot, keyPrefix: shown(largeSlot.keyPrefix) } }),
+    ...(collections && { largeCollections: collections }),
   };
 }
