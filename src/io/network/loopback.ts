@@ -9,8 +9,9 @@ export function isLoopbackIp(ip: string): boolean {
 }
 
 /**
- * Names a loopback connection by its two ends; "" for any other. Both sides get the same name unless a proxy
- * or a port forward lies between them, which may lead anywhere.
+ * Names a loopback connection by its two ends; "" for any other. One from an address to itself counts too, as
+ * from an application to its machine's node. Both sides get the same name unless a proxy or a port forward
+ * lies between them, which may lead anywhere.
  */
 export function loopbackName({
   localAddress = "",
@@ -18,7 +19,8 @@ export function loopbackName({
   remoteAddress = "",
   remotePort,
 }: Socket): string {
-  if (!isLoopbackIp(localAddress) || !isLoopbackIp(remoteAddress)) return "";
+  const isToItself = localAddress !== "" && localAddress === remoteAddress;
+  if (!isToItself && !(isLoopbackIp(localAddress) && isLoopbackIp(remoteAddress))) return "";
   return [`${unmapped(localAddress)}:${localPort}`, `${unmapped(remoteAddress)}:${remotePort}`].sort().join();
 }
 

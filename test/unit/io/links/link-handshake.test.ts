@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import { describe, expect, test } from "vitest";
 import { PROTOCOL_MAX } from "../../../../src/core/messages/protocol.ts";
 import {
@@ -7,6 +8,7 @@ import {
   type DialerProof,
   type HandshakeStep,
 } from "../../../../src/io/links/link-handshake.ts";
+import { loopbackName } from "../../../../src/io/network/loopback.ts";
 import { deriveUserKey, fingerprint, type User } from "../../../../src/io/security/auth-proofs.ts";
 import { initiate } from "../../../../src/io/security/noise-handshake.ts";
 import { decodeHandshake, encodeHandshake, type Hello } from "../../../../src/wire/handshake.ts";
@@ -293,6 +295,26 @@ describe("the choice of encryption", () => {
     const plain = { kind: "done", ciphers: undefined };
 
     expect(meet(facts, facts)).toMatchObject({ accepted: plain, dialled: plain });
+  });
+
+  const LONG = "fe80:1111:2222:3333:4444:5555:6666:7777%enx001122334455";
+  test.each([
+    ["10.0.0.1", "10.0.0.1", 50_000, false],
+    [LONG, LONG, 50_000, false],
+    ["10.0.0.1", "10.0.0.2", 50_000, true],
+    // The node sees the port of a proxy.
+    ["10.0.0.1", "10.0.0.1", 50_001, true],
+    [LONG, LONG, 50_001, true],
+  ])("from port 50000 of %s to %s, which sees port %i, encrypts: %s", (from, to, remotePort, isEncrypted) => {
+    const mine = { localAddress: from, localPort: 50_000, remoteAddress: to, remotePort: 7400 };
+    const theirs = { localAddress: to, localPort: 7400, remoteAddress: from, remotePort };
+
+    const { accepted } = meet(
+      { loopback: loopbackName(mine as Socket) },
+      { loopback: loopbackName(theirs as Socket) },
+    );
+
+    expect(decodeHandshake(frameOf(accepted))?.type).toBe(isEncrypted ? "encrypted" : "ready");
   });
 
   test.each<[string, (hello: Hello) => Hello]>([
