@@ -11,6 +11,8 @@ versions=("$here")
 [[ " $* " == *" --project current "* ]] || versions+=("$here/previous")
 for folder in "${versions[@]}" "$here/recipes" "$here/shops"; do
   rm -rf "$folder/node_modules/ringhold"
+  # npm writes this file last, so without it an installation was interrupted.
+  [ -f "$folder/node_modules/.package-lock.json" ] || rm -rf "$folder/node_modules"
   if [ ! "$folder/node_modules/.package-lock.json" -nt "$folder/package.json" ]; then
     (cd "$folder" && npm install --ignore-scripts --no-audit --no-fund && npm run --silent --if-present unpack &&
       touch node_modules/.package-lock.json)
