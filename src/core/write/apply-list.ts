@@ -24,13 +24,18 @@ export function applyList(
 ): Uint8Array {
   const results: ListResult[] = [];
   let room = bytesMax;
+  let lastValue: Uint8Array | undefined;
   let lastWrite = 0;
   /** The first read since the last write that needs its version. */
   let end: number | undefined;
   for (const [index, call] of calls.entries()) {
     const read = call.read && readOf(call.read, entry);
     const change = changeOf(call, entry);
-    room -= read?.value.length ?? 0;
+    // The results have a value once, however often it is read (`list-results.ts`).
+    if (read !== undefined && read.value.length > 0 && read.value !== lastValue) {
+      room -= read.value.length;
+      lastValue = read.value;
+    }
     if ((read !== undefined && room < 0) || change === "tooManyTags") break;
     const decision = change && entry.apply(change);
     if (decision?.type === "write") [lastWrite, end] = [index, undefined];

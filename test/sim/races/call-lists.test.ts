@@ -154,6 +154,23 @@ test("a list of sets carries only the last value", async () => {
   expect(await own((cache) => cache.get("k"))).toBe("9".repeat(50_000));
 });
 
+test("a list carries a value once, however often it is read, and each caller gets a copy", async () => {
+  const { own } = await startScene();
+  const [one, other] = [Buffer.alloc(20_000, 1), Buffer.alloc(20_000, 2)];
+  await own((cache) => cache.set("k", one));
+  const frames = watchFrames();
+
+  const results = await own((cache) => {
+    const reads = () => times(50, () => [cache.touch("k", "1h"), cache.has("k"), cache.get("k")]).flat();
+    return Promise.all([...reads(), cache.set("k", other), ...reads()]);
+  });
+
+  const expected = (value: Buffer) => times(50, () => [true, true, value]).flat();
+  expect(sum(frames())).toBeLessThan(15 * 20_000);
+  expect(results).toEqual([...expected(one), true, ...expected(other)]);
+  expect((results[2] as Buffer).buffer).not.toBe((results[5] as Buffer).buffer);
+});
+
 test("a list of async writes succeeds when only one replica is left", async () => {
   const { world, own, wait } = await startScene({ node: { defaultWrite: "async" } });
   for (const id of (await own(async (cache) => cache.locate("k").replicas)).slice(1)) world.crash(id);
