@@ -115,9 +115,11 @@ export class SingleReads {
     }
     // The near cache holds whole values, so a read that may fill it selects nothing.
     const step: GetStep =
-      typeof want === "string" || isNear
+      typeof want === "string"
         ? { kind: "get", key: name, get, select: undefined }
-        : { kind: "get", key: name, get: { ...get, want: "value" }, select: want };
+        : isNear
+          ? { kind: "get", key: name, get, select: undefined, listedSelect: want }
+          : { kind: "get", key: name, get: { ...get, want: "value" }, select: want };
     const { order } = this.#context;
     if (given.signal === undefined) order.start(step, this.#context.orderLimits(given), waiter);
     else order.call(step, this.#context.orderLimits(given)).then((got) => waiter.settle(got), reject);

@@ -136,7 +136,7 @@ function describe({ step, task }: OrderedCall): ListedCall | undefined {
   if (step.kind === "write") return { read: undefined, change: step.change, keeping: undefined };
   if (step.kind !== "get" || task !== undefined) return undefined;
   const want = step.get.want === "entry" && !usesVersion(step) ? "value" : step.get.want;
-  return { read: { want, select: step.select }, change: undefined, keeping: undefined };
+  return { read: { want, select: step.select ?? step.listedSelect }, change: undefined, keeping: undefined };
 }
 
 /** The index of a write's mode in `WRITE_MODES`. A list has the mode of its first call. */

@@ -110,6 +110,21 @@ test("a list changes and reads a large collection at the cost of what it touches
   expect(sum(frames())).toBeLessThan(30_000);
 });
 
+test("a list reads only the selected members of a collection, also with a near cache", async () => {
+  const { own } = await startScene();
+  await own((cache) => cache.sortedSet("v:k").add(times(5_000, (n) => ({ member: `m${n}`, score: n }))));
+  const frames = watchFrames();
+
+  const scores = await own((cache) => {
+    const set = cache.view("v:", { near: true }).sortedSet("k");
+    return Promise.all(times(20, () => [set.increment("m0"), set.score("m0")]).flat());
+  });
+
+  expect(scores).toEqual(times(20, (n) => [n + 1, n + 1]).flat());
+  // The first read goes by itself, and gets all 80 kB.
+  expect(sum(frames())).toBeLessThan(110_000);
+});
+
 test("a list ends before its values or its results exceed their bound", async () => {
   const { own } = await startScene({ storeBytesMax: 64 * 1024 * 1024 });
   const value = (n: number) => `${n % 10}`.repeat(LIST_BYTES_MAX / 5);

@@ -19,6 +19,8 @@ export interface GetStep {
   readonly get: GetOptions & { readonly usesVersion?: boolean };
   /** The encoded selection from a collection. */
   readonly select?: Uint8Array | undefined;
+  /** The selection in a list, if the read by itself takes the whole value for the near cache. */
+  readonly listedSelect?: Uint8Array | undefined;
 }
 
 export type WriteStep = Extract<CallRequest, { kind: "write" }> & {
