@@ -47,8 +47,8 @@ export class OrderedCall implements Waiter {
   /** Whether the user has set no timeout, so that an idle timeout may take its place. */
   hasDefaultTimeout = false;
   set: CallSet | undefined;
-  /** Whether its set holds it back, or has done so. */
-  pacing: "none" | "held" | "launched" = "none";
+  /** Whether its set holds it back, or has done so. A `stalled` call has started, and waits for a quorum. */
+  pacing: "none" | "held" | "launched" | "stalled" = "none";
   /** Whether it is a removal that timed out behind a write which may yet store a value. */
   mayBeOvertaken = false;
   /** When a removal got its turn. It is to remove what was stored until then. */

@@ -17,6 +17,8 @@ const WINDOWS_SHARE = 3 / 4;
 const GROUP_CALLS = 128;
 /** Each set may have one group in flight, up to this total, because smaller groups cost more per key. */
 const CALLS_MAX = 8_192;
+/** The most stalled calls of a burst. Further ones keep their room in its window, which may end the burst. */
+const STALLED_MAX = 16_384;
 /** The time allowed per paced call of the client, without an explicit timeout. */
 const KEY_MS = 100;
 const TOTAL_MS_MAX = 600_000;
@@ -80,6 +82,7 @@ export class Pacer {
     const dueMs = Math.max(this.#reviewedMs, core.deadline());
     this.#reviewedMs = nowMs;
     for (const set of this.sets) set.review(nowMs, nowMs - dueMs >= BLOCKED_MS ? nowMs - dueMs : 0);
+    if (core.unavailable.size > 0) for (const burst of this.bursts) burst.passStalled(core.unavailable);
     const [oldest] = this.bursts;
     if (oldest !== undefined)
       core.noteBursts(this.bursts.size > CALM_BURSTS_MAX ? oldest.startMs : nowMs, this.held, nowMs);
@@ -99,6 +102,7 @@ export class PacedCalls implements CallSet {
   /** The calls that may have a request. Those that have ended are removed in batches. */
   #launched: OrderedCall[] = [];
   #inFlight = 0;
+  #stalled = 0;
   #unsettled = 0;
   /** The most calls in flight, as of the last group. */
   #window = 0;
@@ -175,6 +179,7 @@ export class PacedCalls implements CallSet {
     const { ports } = this.#pacer;
     if (call.pacing === "held") this.#countHeld(-1);
     else if (call.pacing === "launched") this.#inFlight--;
+    else if (call.pacing === "stalled") this.#stalled--;
     this.#unsettled--;
     if (result !== undefined && !(result instanceof Error && isTransient(result))) {
       this.#progressMs = ports.driver.nowMs();
@@ -197,6 +202,19 @@ export class PacedCalls implements CallSet {
     if (callIds.length > 0) this.#pacer.ports.driver.extend(callIds, deadlineMs);
   }
 
+  /** Calls on keys without a quorum give up their room, or they would fail the calls on all other keys. */
+  passStalled(unavailable: ReadonlySet<number>): void {
+    if (!this.isHolding || this.isFilling) return;
+    for (const call of this.#launched) {
+      if (call.pacing !== "launched" || call.isSettled || this.#stalled === STALLED_MAX) continue;
+      if (!unavailable.has(call.callId) && call.ticket.before?.call.pacing !== "stalled") continue;
+      call.pacing = "stalled";
+      this.#stalled++;
+      this.#inFlight--;
+    }
+    if (this.#hasRoom()) this.#launch();
+  }
+
   /** With an idle timeout, allows the time for this many calls. */
   #allowFor(count: number): void {
     if (this.#limits.isTotalTimeout) return;
@@ -211,7 +229,7 @@ export class PacedCalls implements CallSet {
     this.#window = this.#limits.callsMax ?? this.#pacer.shareOf(this.#limits);
     this.#allowFor(this.#pacer.keys);
     while (this.isHolding && this.#hasRoom()) {
-      if (this.#launched.length > 2 * (this.#window + this.#inFlight)) this.#dropEnded();
+      if (this.#launched.length > 2 * (this.#window + this.#inFlight + this.#stalled)) this.#dropEnded();
       this.#pacer.ports.launch(this.#takeGroup());
     }
     this.#isLaunching = false;

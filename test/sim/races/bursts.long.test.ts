@@ -219,6 +219,27 @@ test.each(["killed", "silent"])(
   },
 );
 
+test.each([
+  { write: "all", dead: ["n1"], perKey: 1 },
+  { write: "quorum", dead: ["n1", "n2"], perKey: 1 },
+  { write: "quorum", dead: ["n1", "n2"], perKey: 20 },
+] as const)(
+  "a burst of $write writes, $perKey for each key, fails only those that need the dead nodes $dead",
+  async ({ write, dead, perKey }) => {
+    const { world, own, wait } = await startScene({ nodes: 5 });
+    const keys = times(COUNT / 2, (n) => `k${Math.floor(n / perKey)}`);
+    const isAvailable = await own(async (cache) =>
+      keys.map((key) => !dead.every((id) => cache.locate(key).replicas.includes(id))),
+    );
+    for (const id of dead) world.crash(id);
+    await wait(3_000);
+
+    const results = await own((cache) => Promise.allSettled(keys.map((key) => cache.set(key, 1, { write }))));
+
+    expect(results.filter(({ status }, n) => (status === "fulfilled") !== isAvailable[n]).length).toBe(0);
+  },
+);
+
 test("a call of a turn with few calls ends at its own timeout, although another is answered late", async () => {
   const { world, own, msOf } = await startScene();
   for (const id of ["n2", "n3"]) world.pause(id, 5_000);
