@@ -13,6 +13,7 @@ import type { Entry } from "../../../../src/core/messages/values.ts";
 import { InvalidationTable, RULES_MAX } from "../../../../src/core/store/invalidation-table.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
 import { recordKeyOf } from "../../../../src/core/store/write-intents.ts";
+import { textOfPrefix } from "../../../../src/dashboard/key-text.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
 import { storedKeyOf } from "../../../../src/io/long-redis-keys.ts";
 import { KeySampler } from "../../../../src/server/dashboard/key-stats.ts";
@@ -92,8 +93,10 @@ test("The dashboard's key statistics name the database", async () => {
   const store = new SegmentStore({ bytesMax: 256 * 1024 }, await loadHashes());
   store.merge(SLOTS[0]!, entry(`${databasePrefix(1)}user:7`, 1), 0);
 
-  expect(new KeySampler().next({ owned: SLOTS, others: [] }, store)).toEqual({
-    prefixes: [{ prefix: "(db 1) user:", keys: 1, bytes: 4 }],
-    largest: [[`${databasePrefix(1)}user:7`, 4]],
-  });
+  const { prefixes, largest } = new KeySampler().next({ owned: SLOTS, others: [] }, store);
+
+  expect(prefixes.map((share) => ({ ...share, prefix: textOfPrefix(share.prefix) }))).toEqual([
+    { prefix: "(db 1) user:", keys: 1, bytes: 4 },
+  ]);
+  expect(largest).toEqual([[`${databasePrefix(1)}user:7`, 4]]);
 });
