@@ -18,7 +18,7 @@ export const REGRESSIONS: Readonly<
   },
   "ring change held back by a stop": {
     scenario: "faulty-steps",
-    seed: 270109001,
+    seed: 270109007,
     fault:
       "all nodes stopped during a ring change, and those still copying lost their sources and their writes",
   },
