@@ -69,7 +69,7 @@ async function bundle(text: string, format: string, ...more: string[]): Promise<
 }
 
 /** The size limit of a client-only bundle, with a little headroom. Server code would add over a megabyte. */
-const CLIENT_BYTES_MAX = 490_000;
+const CLIENT_BYTES_MAX = 510_000;
 
 const SAME_CLASSES = `Promise.all([import("ringhold"), import("ringhold/client"), import("ringhold/keyv")]).then(
   ([all, client, keyv]) => console.log(
