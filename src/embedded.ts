@@ -61,7 +61,7 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   // Imported lazily, so that client-only programs do not load the server.
   const { startServer } = await import("./server/node.ts");
   await checkWorkerHasSeeds(options);
-  const server = await startServer(options, undefined, { onBusyLoop: warn });
+  const server = await startServer(options, { onBusyLoop: warn });
   const { cluster } = options;
   const hashes = await loadHashes();
   // The client defaults to `unref: true`, because the running node already keeps the process alive.

@@ -5,22 +5,22 @@
 
 import type { GetReply } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
+import type { NodeCore } from "../core/node-core.ts";
 import { getReplyOf, NOT_ALONE } from "../core/read/reads.ts";
 import { setImmediate } from "../io/time/real-timers.ts";
-import type { NodeMachine } from "./core-factory.ts";
 import type { RequestMetrics } from "./observability/request-metrics.ts";
 import type { Driver } from "./state-machine-driver.ts";
 
 const TURN_MS_MAX = 5;
 
 export class InProcessReads {
-  readonly #core: NodeMachine;
+  readonly #core: NodeCore;
   readonly #driver: Driver;
   readonly #metrics: RequestMetrics;
   /** When the first read of this event loop turn was made. */
   #turnStartMs: number | undefined;
 
-  constructor(core: NodeMachine, driver: Driver, metrics: RequestMetrics) {
+  constructor(core: NodeCore, driver: Driver, metrics: RequestMetrics) {
     this.#core = core;
     this.#driver = driver;
     this.#metrics = metrics;

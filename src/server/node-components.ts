@@ -2,11 +2,10 @@
 // connections, events and metrics. It can start, drain and close them; node.ts decides when.
 
 import type { Server } from "node:http";
-import type { CacheError } from "../base/errors.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import { FOR_PAGE } from "../core/messages/capabilities.ts";
-import type { NodeCore } from "../core/node-core.ts";
+import { NodeCore } from "../core/node-core.ts";
 import { ReplySize } from "../core/read/reply-size.ts";
 import { usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { NodeStatus } from "../core/status.ts";
@@ -17,14 +16,12 @@ import { monotonicMs, readNow } from "../io/time/clock.ts";
 import { sleep } from "../io/time/real-timers.ts";
 import { REDIS_CLIENT_HANDLE } from "../redis/contract/internal-client-id.ts";
 import type { RedisServerHandle } from "../redis/redis-server.ts";
-import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
+import { type CoreSetup, coreOptions, corePorts } from "./core-factory.ts";
 import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";
 import { lineOfDropped } from "./dashboard/event-log.ts";
-import type { PageSources } from "./dashboard/routes.ts";
 import { InProcessReads } from "./in-process-reads.ts";
 import { ClientLinks } from "./links/client-links.ts";
 import { ClientRouter } from "./links/client-router.ts";
-import type { ConnectionGate } from "./links/connection-limiter.ts";
 import { lookUp } from "./links/dns.ts";
 import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
 import { type AnswerPage, servePageLink } from "./links/page-link.ts";
@@ -59,7 +56,6 @@ const SAFETY_POLL_MS = 5;
 export interface ShellSetup extends CoreSetup, LinkEndpointSetup {
   /** This node's advertised `host:port`. */
   readonly address: string;
-  readonly createCore: CreateCore | undefined;
   readonly hosting: NodeHosting;
   /** `undefined` when persistence is off. */
   readonly snapshots: Snapshots | undefined;
@@ -79,34 +75,34 @@ export interface ShellListener {
 /** Builds a node's components, and starts, drains and stops them in order. */
 export class NodeComponents {
   readonly inProcessReads: InProcessReads;
-  readonly #core: NodeMachine;
-  readonly #driver: Driver;
+  readonly core: NodeCore;
+  readonly driver: Driver;
+  readonly endpoint: LinkEndpoint;
+  readonly clients: ClientLinks;
+  readonly peers: PeerLinks;
+  readonly seedDiscovery: SeedDiscovery;
+  /** `undefined` when the Redis server is disabled. */
+  readonly redis: RedisServerHandle | undefined;
+  readonly dashboard: DashboardApi;
   readonly #turns = new RoundRobinScheduler();
-  readonly #barrier = new ReadBarrier({ nowMs: monotonicMs, hasPeers: () => this.#peers.openCount > 0 });
-  readonly #endpoint: LinkEndpoint;
-  readonly #clients: ClientLinks;
+  readonly #barrier = new ReadBarrier({ nowMs: monotonicMs, hasPeers: () => this.peers.openCount > 0 });
   readonly #clientRouter: ClientRouter;
-  readonly #peers: PeerLinks;
   readonly #peerRouter: PeerRouter;
-  readonly #seedDiscovery: SeedDiscovery;
   readonly #rotation: CredentialRotation;
   readonly #denials: Denials;
   readonly #events: EventRecorder;
   readonly #requests = new RequestMetrics();
-  readonly #redis: RedisServerHandle | undefined;
   readonly #snapshots: Snapshots | undefined;
-  readonly #dashboard: DashboardApi;
   /** `undefined` without a CPU quota. */
   readonly #throttling: ThrottleMonitor | undefined;
   /** `undefined` for a node in a process of its own. */
   readonly #busyLoop: BusyLoopMonitor | undefined;
-  /** `undefined` with a test double for the core. */
-  readonly #store: Store | undefined;
+  readonly #store: Store;
   readonly #replySizes: ReplySize;
-  readonly #largeSlots: LargeSlotMonitor | undefined;
+  readonly #largeSlots: LargeSlotMonitor;
   readonly #layout: LayoutMonitor;
   readonly #duplicates = new DuplicateNames();
-  readonly #enacted = new EnactedChangeMonitor(() => this.#core.view.ring);
+  readonly #enacted = new EnactedChangeMonitor(() => this.core.view.ring);
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
@@ -124,32 +120,26 @@ export class NodeComponents {
       send: (member, message) => this.#peerRouter.tell(member, message),
       random: () => Math.floor(Math.random() * 2 ** 32),
     });
-    let store: Store | undefined;
-    const createCore =
-      setup.createCore ??
-      realCore(setup, watchers, (made) => {
-        store = made;
-      });
-    this.#core = createCore(coreOptions(options, setup.address, generation), now);
+    const { store } = setup.restored;
+    const { createCore = (...parts) => new NodeCore(...parts) } = setup.hosting;
+    this.core = createCore(coreOptions(options, setup.address, generation), corePorts(setup, watchers), now);
     this.#store = store;
-    const replySizes = new ReplySize(store, this.#core.view);
+    const replySizes = new ReplySize(store, this.core.view);
     this.#replySizes = replySizes;
-    this.#largeSlots =
-      this.#store && new LargeSlotMonitor({ store: this.#store, view: this.#core.view, logger });
-    this.#layout = new LayoutMonitor(() => this.#core.plannedChange, logger);
+    this.#largeSlots = new LargeSlotMonitor({ store, view: this.core.view, logger });
+    this.#layout = new LayoutMonitor(() => this.core.plannedChange, logger);
     this.#layout.noteMemory(options.name, options.memoryBytes);
-    this.#dashboard = this.#newDashboard(() => store);
-    const linkGeneration = (): number => this.#core.linkGeneration ?? generation;
-    this.#endpoint = this.#newEndpoint(setup, linkGeneration, listener.answerPage);
+    this.dashboard = this.#newDashboard();
+    this.endpoint = this.#newEndpoint(setup, listener.answerPage);
     this.#denials = new Denials(logger, monotonicMs);
-    this.#clients = this.#newClientLinks(setup);
-    this.#peers = this.#newPeerLinks(setup, linkGeneration);
-    this.#seedDiscovery = this.#newSeedDiscovery(setup);
-    this.#driver = this.#newDriver(logger, listener);
-    this.inProcessReads = new InProcessReads(this.#core, this.#driver, this.#requests);
+    this.clients = this.#newClientLinks(setup);
+    this.peers = this.#newPeerLinks(setup);
+    this.seedDiscovery = this.#newSeedDiscovery(setup);
+    this.driver = this.#newDriver(logger, listener);
+    this.inProcessReads = new InProcessReads(this.core, this.driver, this.#requests);
 
-    const [driver, clients, peers, dashboard] = [this.#driver, this.#clients, this.#peers, this.#dashboard];
-    const redis = (): RedisServerHandle | undefined => this.#redis;
+    const [driver, clients, peers, dashboard] = [this.driver, this.clients, this.peers, this.dashboard];
+    const redis = (): RedisServerHandle | undefined => this.redis;
     const status = (): NodeStatus => this.status();
     const rotationPorts = { peers, clients, redis, status, logger };
     const rotation = new CredentialRotation(options.name, credentials, rotationPorts);
@@ -160,77 +150,43 @@ export class NodeComponents {
       ...peerPorts,
       layout: this.#layout,
       memoryBytes: options.memoryBytes,
-      subscribers: this.#core.subscribers,
+      subscribers: this.core.subscribers,
     });
-    this.#redis = this.#newRedisServer(setup, () => store);
+    this.redis = this.#newRedisServer(setup);
   }
 
   /** Starts the timers and accepts connections. */
   start(server: Server): void {
-    this.#endpoint.attach(server);
-    this.#driver.start();
-    this.#startSnapshots();
+    this.endpoint.attach(server);
+    this.driver.start();
+    this.#snapshots?.start(this.core);
     this.#rotation.start(server);
-    if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_CLIENT_HANDLE });
+    if (this.redis !== undefined) this.driver.feed({ kind: "clientOpened", client: REDIS_CLIENT_HANDLE });
   }
 
   /** Lets the process exit while the node runs. */
   unref(server: Server): void {
-    this.#driver.unref();
+    this.driver.unref();
     server.on("connection", (socket) => socket.unref()).unref();
   }
 
-  /** The connection limiter, to which the HTTP routes report successful and failed authentications. */
-  get gate(): ConnectionGate {
-    return this.#endpoint.gate;
-  }
-
-  /** The Redis server's advertised `host:port`; `undefined` when it is disabled. */
-  get redisAddress(): string | undefined {
-    return this.#redis?.address;
-  }
-
-  get page(): PageSources {
-    return this.#dashboard;
-  }
-
-  /** Starts to hand this node's data over to the other nodes, in order to leave the cluster permanently. */
-  leave(): void {
-    this.#driver.feed({ kind: "leave" });
-  }
-
-  /**
-   * Makes the state machine begin a graceful shutdown. {@link NodeComponents.mayExit} says when it is done.
-   */
-  prepareStop(): void {
-    this.#driver.feed({ kind: "stop" });
-  }
-
-  withholdLocks(lostMs: number): void {
-    this.#core.withholdLocks?.(lostMs);
-  }
-
-  get mayExit(): boolean {
-    return this.#core.mayExit ?? true;
-  }
-
   status(): NodeStatus {
-    const core = this.#core.status(readNow());
+    const core = this.core.status(readNow());
     const known = this.#duplicates.annotate(core.members, monotonicMs());
     const members = this.#layout.withMemory(this.#peerRouter.withBuilds(known));
-    const [capacity, largeSlot] = [usableCapacity(members), this.#largeSlots?.largeSlot];
+    const [capacity, largeSlot] = [usableCapacity(members), this.#largeSlots.largeSlot];
     const balance = { ...(capacity && { capacity }), ...(largeSlot && { largeSlot }) };
     const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
     const cpu = this.#throttling === undefined ? {} : { cpu: this.#throttling.status };
     const busyLoopDelayMs = this.#busyLoop?.delayMs;
     const loop = busyLoopDelayMs === undefined ? {} : { busyLoopDelayMs };
-    const redisHoldUp = this.#redis?.holdUp;
-    const { plainPeers } = this.#endpoint;
+    const redisHoldUp = this.redis?.holdUp;
+    const { plainPeers } = this.endpoint;
     const status = {
       ...core,
       members,
       change: this.#enacted.annotate(core.change, monotonicMs()),
-      traffic: this.#dashboard.own.traffic,
+      traffic: this.dashboard.own.traffic,
       ...disk,
       ...cpu,
       ...loop,
@@ -247,101 +203,55 @@ export class NodeComponents {
    */
   async checkSafety(): Promise<SafetyVerdict> {
     const askedMs = readNow().monoMs;
-    this.#driver.feed({ kind: "checkSafety" });
+    this.driver.feed({ kind: "checkSafety" });
     for (;;) {
-      const verdict = this.#core.safety(askedMs, readNow());
+      const verdict = this.core.safety(askedMs, readNow());
       if (verdict !== undefined) return verdict;
       await sleep(SAFETY_POLL_MS);
     }
   }
 
-  get isReady(): boolean {
-    return this.#core.isReady;
-  }
-
-  /** See {@link NodeCore.hasQuorum}. */
-  get hasQuorum(): boolean {
-    return this.#core.hasQuorum?.(readNow()) ?? true;
-  }
-
-  /** The cluster ID; "" until this node has joined or created a cluster. */
-  get clusterId(): string {
-    return this.#core.clusterId;
-  }
-
-  /** For each seed address, why the last attempt to join a cluster through it failed. */
-  seedErrors(): ReadonlyMap<string, Error> {
-    return this.#seedDiscovery.problems;
-  }
-
-  /** The startup error if every seed node rejected this node; otherwise `undefined`. */
-  get refusal(): CacheError | undefined {
-    return this.#seedDiscovery.refusal;
-  }
-
-  /** See {@link RedisServerHandle.withdraw}. */
-  async redirectRedisClients(): Promise<void> {
-    await this.#redis?.withdraw();
-  }
-
   /** Rejects new requests of clients and other nodes from now on, so that they fail over. */
   drain(): void {
-    this.#clients.drain();
-    this.#peers.drain();
-    this.#redis?.drain();
+    this.clients.drain();
+    this.peers.drain();
+    this.redis?.drain();
   }
 
   /** Whether every accepted request has been answered. */
   get isDrained(): boolean {
-    const isRedisDrained = this.#redis === undefined || this.#redis.isDrained;
-    return this.#clients.inFlightCount === 0 && isRedisDrained && this.status().pending === 0;
+    const isRedisDrained = this.redis === undefined || this.redis.isDrained;
+    return this.clients.inFlightCount === 0 && isRedisDrained && this.status().pending === 0;
   }
 
   /** Flushes and closes the connections of all clients, including Redis clients. */
   closeClients(): void {
-    this.#clients.close();
-    this.#redis?.close();
+    this.clients.close();
+    this.redis?.close();
   }
 
   /** Tells the other nodes that this node is stopping, then flushes and closes their links. */
   closePeers(): void {
-    this.#driver.feed({ kind: "farewell" });
-    this.#endpoint.stopDialling();
-    this.#peers.close();
-  }
-
-  get clientCount(): number {
-    return this.#clients.count;
-  }
-
-  get peerLinkCount(): number {
-    return this.#peers.openCount;
-  }
-
-  /** The cluster ID and ring members, for the final snapshot. See {@link NodeCore.lineage}. */
-  get lineage(): NodeCore["lineage"] {
-    return this.#core.lineage;
+    this.driver.feed({ kind: "farewell" });
+    this.endpoint.stopDialling();
+    this.peers.close();
   }
 
   /** The store with its snapshot header; `undefined` while the node is not in sync. */
   finalState({ name: node, cluster }: ShellSetup["options"]): FinalState | undefined {
-    const [store, lineage, wallMs] = [this.#store, this.lineage, Math.floor(this.#core.wallMs(readNow()))];
-    if (store === undefined || lineage === undefined) return undefined;
+    const { lineage, stopKind: stop } = this.core;
+    if (lineage === undefined) return undefined;
+    const wallMs = Math.floor(this.core.wallMs(readNow()));
     const head = { genesisId: lineage.clusterId, members: lineage.members, cluster, node, wallMs };
-    return { store, head, stop: this.stopKind };
-  }
-
-  /** See {@link NodeCore.stopKind}. */
-  get stopKind(): NodeCore["stopKind"] {
-    return this.#core.stopKind;
+    return { store: this.#store, head, stop };
   }
 
   /** Stops the node's state machine and closes any remaining connections. */
   stop(): void {
     this.#rotation.stop();
-    this.#endpoint.gate.stop();
-    this.#driver.stop();
-    this.#endpoint.close();
+    this.endpoint.gate.stop();
+    this.driver.stop();
+    this.endpoint.close();
   }
 
   /** Renders the metrics in the Prometheus text format, and resets the maximum event loop lag. */
@@ -349,38 +259,38 @@ export class NodeComponents {
     const loopLateMsMax = this.#loopLateMsMax;
     this.#loopLateMsMax = 0;
     return metricsPage({ events: this.#events, requests: this.#requests, ...options }, this.status(), {
-      clients: this.#clients.count,
-      peerLinks: this.#peers.openCount,
+      clients: this.clients.count,
+      peerLinks: this.peers.openCount,
       messagesDroppedTotal: this.#messagesDropped,
-      refusalsTotal: this.#endpoint.refusals,
-      connectionUsage: this.#endpoint.gate.usage,
+      refusalsTotal: this.endpoint.refusals,
+      connectionUsage: this.endpoint.gate.usage,
       deniedTotal: this.#denials.total,
-      redis: this.#redis?.counts,
+      redis: this.redis?.counts,
       certificate: this.#rotation.certificateExpiry,
       loopLateMsMax,
     });
   }
 
-  #newDashboard(store: () => Store | undefined): DashboardApi {
+  #newDashboard(): DashboardApi {
     return createDashboardApi({
-      coreStatus: () => this.#core.status(readNow()),
+      coreStatus: () => this.core.status(readNow()),
       status: () => this.status(),
-      view: this.#core.view,
-      store,
-      clients: () => this.#clients.count + (this.#redis?.counts.connections ?? 0),
-      redisClients: () => this.#redis?.counts.connections ?? 0,
+      view: this.core.view,
+      store: this.#store,
+      clients: () => this.clients.count + (this.redis?.counts.connections ?? 0),
+      redisClients: () => this.redis?.counts.connections ?? 0,
       metrics: this.#requests,
-      feed: (input) => this.#driver.feed(input),
-      wallMs: () => this.#core.wallMs(readNow()),
-      isLoading: (key) => this.#core.isLoading?.(key) === true,
-      tell: (member, message) => this.#peers.tell(member, message),
+      feed: (input) => this.driver.feed(input),
+      wallMs: () => this.core.wallMs(readNow()),
+      isLoading: (key) => this.core.isLoading(key),
+      tell: (member, message) => this.peers.tell(member, message),
     });
   }
 
-  #newEndpoint(setup: ShellSetup, generation: () => number, answerPage: AnswerPage): LinkEndpoint {
+  #newEndpoint(setup: ShellSetup, answerPage: AnswerPage): LinkEndpoint {
     const { options } = setup;
     return new LinkEndpoint(setup, {
-      identity: {
+      identity: () => ({
         role: "node",
         clusterName: options.cluster,
         id: options.name,
@@ -388,26 +298,26 @@ export class NodeComponents {
         clientId: 0,
         replicas: options.replicas,
         needsAdmission: options.eviction === "volatile",
-      },
-      isWarm: () => this.#core.isWarm === true,
-      lastRun: () => this.#core.lastRun,
-      generation,
-      clusterId: () => this.#core.clusterId,
-      standing: () => this.#core.standing?.(readNow()),
+        generation: this.core.linkGeneration,
+        clusterId: this.core.clusterId,
+        isWarm: this.core.isWarm,
+        lastRun: this.core.lastRun,
+        standing: this.core.standing(readNow()),
+      }),
       barrier: this.#barrier,
       turns: this.#turns,
       accept: (link) => {
-        if (link.path !== "client") return this.#peers.accept(link);
+        if (link.path !== "client") return this.peers.accept(link);
         const isForPage = link.remote.capabilities.includes(FOR_PAGE);
-        return isForPage ? servePageLink(link, answerPage) : this.#clients.accept(link);
+        return isForPage ? servePageLink(link, answerPage) : this.clients.accept(link);
       },
-      onRefused: (code) => this.#dashboard.own.say(...lineOfDropped(code)),
+      onRefused: (code) => this.dashboard.own.say(...lineOfDropped(code)),
     });
   }
 
   /** Estimates how long the input now being handled has waited for the event loop. */
   #waitedMs(nowMs: number): number {
-    return Math.max(this.#driver.waitedMs(nowMs), this.#barrier.waitedMs(nowMs));
+    return Math.max(this.driver.waitedMs(nowMs), this.#barrier.waitedMs(nowMs));
   }
 
   #newClientLinks({ options }: ShellSetup): ClientLinks {
@@ -418,26 +328,30 @@ export class NodeComponents {
       metrics: this.#requests,
       feed: (input) => this.#clientRouter.feed(input),
       onDenied: (user, remoteAddress, reason) => this.#denials.note(user, remoteAddress, reason),
-      giveBack: (value) => this.#core.giveBack?.(value),
+      giveBack: (value) => this.core.giveBack(value),
       replyBytesOf: (key, select) => this.#replySizes.expect(key, select),
     });
   }
 
-  #newPeerLinks({ options, logger }: ShellSetup, generation: () => number): PeerLinks {
+  #newPeerLinks({ options, logger }: ShellSetup): PeerLinks {
     return new PeerLinks({
       feed: (input) => this.#peerRouter.feed(input),
-      giveBack: (records) => this.#core.giveBack?.(records),
+      giveBack: (records) => this.core.giveBack(records),
       nowMs: monotonicMs,
       refusal: (id) => nodeStopping(options.name, id),
-      self: () => ({ id: options.name, generation: generation(), clusterId: this.#core.clusterId }),
+      self: () => ({
+        id: options.name,
+        generation: this.core.linkGeneration,
+        clusterId: this.core.clusterId,
+      }),
       noticeIfSuperseded: (peer, isLaterLinked) => {
-        const notice = this.#core.noticeIfSuperseded?.(peer, isLaterLinked);
+        const notice = this.core.noticeIfSuperseded(peer, isLaterLinked);
         if (notice !== undefined) this.#duplicates.note(peer, monotonicMs());
         return notice;
       },
-      standing: () => this.#core.standing?.(readNow()),
-      wouldJoin: (clusterId) => this.#core.wouldJoin?.(clusterId, readNow()) ?? true,
-      dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
+      standing: () => this.core.standing(readNow()),
+      wouldJoin: (clusterId) => this.core.wouldJoin(clusterId, readNow()),
+      dial: (address, path, onLink, ip) => this.endpoint.dial({ address, path, onLink, ip }),
       onEvent: (event) => this.#events.record(event),
       random: Math.random,
       onDropped: (count) => {
@@ -451,48 +365,48 @@ export class NodeComponents {
     return new SeedDiscovery({
       ownAddress: address,
       lookUp: hosting.lookUp ?? lookUp,
-      hasCluster: () => this.clusterId !== "",
-      liveMembers: () => liveMembers(this.clusterId, this.status()),
+      hasCluster: () => this.core.clusterId !== "",
+      liveMembers: () => liveMembers(this.core.clusterId, this.status()),
       meet: (at, ip) =>
-        this.#peers.dialSeed(at, ip).catch(async (error) => {
-          if (this.#endpoint.isSelfDial(error)) return undefined;
-          throw await this.#endpoint.explainRefusal(error, { address: at, ip });
+        this.peers.dialSeed(at, ip).catch(async (error) => {
+          if (this.endpoint.isSelfDial(error)) return undefined;
+          throw await this.endpoint.explainRefusal(error, { address: at, ip });
         }),
-      feed: (input) => this.#driver.feed(input),
+      feed: (input) => this.driver.feed(input),
     });
   }
 
   #newDriver(logger: NodeLogger, listener: ShellListener): Driver {
-    return new Driver(this.#core, {
+    return new Driver(this.core, {
       now: readNow,
       persist: () => this.#snapshots?.flushJournal(),
-      send: (effect) => this.#peers.send(effect),
-      redial: (member, path) => this.#peers.redial(member, path),
+      send: (effect) => this.peers.send(effect),
+      redial: (member, path) => this.peers.redial(member, path),
       unlink: (hasClients) => {
-        this.#peers.unlink();
-        if (hasClients) this.#clients.close();
+        this.peers.unlink();
+        if (hasClients) this.clients.close();
       },
-      look: (at) => void this.#seedDiscovery.look(at),
+      look: (at) => void this.seedDiscovery.look(at),
       reply: (client, message, atMs, isPart) => this.#clientRouter.reply(client, message, atMs, isPart),
       publish: (effect) => this.#clientRouter.publish(effect),
-      onMessage: (channel, payload) => this.#redis?.deliver(channel, payload),
+      onMessage: (channel, payload) => this.redis?.deliver(channel, payload),
       onEvent: (event) => {
         this.#events.record(event, this.#factsOf(event));
-        this.#dashboard.own.note(event);
+        this.dashboard.own.note(event);
         this.#enacted.note(event, monotonicMs());
         if (event.type === "leaving") this.#snapshots?.leaving();
         this.#layout.review();
         listener.onChange();
       },
       onReleased: () => listener.onReleased(),
-      onStall: (ms) => this.#redis?.stalled(ms),
+      onStall: (ms) => this.redis?.stalled(ms),
       onBeat: (lateMs, lateMsMax) => {
         this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMsMax);
-        this.#dashboard.own.beat(lateMsMax);
-        if (this.#peers.openCount > 0) this.#busyLoop?.sample({ lateMs, nowMs: monotonicMs() });
+        this.dashboard.own.beat(lateMsMax);
+        if (this.peers.openCount > 0) this.#busyLoop?.sample({ lateMs, nowMs: monotonicMs() });
         this.#checkThrottling();
         this.#layout.review();
-        this.#largeSlots?.sample(monotonicMs());
+        this.#largeSlots.sample(monotonicMs());
         this.#requests.hotKeys.decay(monotonicMs());
         listener.onChange();
       },
@@ -505,19 +419,19 @@ export class NodeComponents {
 
   #checkThrottling(): void {
     if (this.#throttling === undefined) return;
-    if (this.#throttling.sample()) this.#driver.feed({ kind: "throttled" });
-    if (this.isReady) this.#throttling.review(monotonicMs());
+    if (this.#throttling.sample()) this.driver.feed({ kind: "throttled" });
+    if (this.core.isReady) this.#throttling.review(monotonicMs());
   }
 
-  #newRedisServer(setup: ShellSetup, store: () => Store | undefined): RedisServerHandle | undefined {
+  #newRedisServer(setup: ShellSetup): RedisServerHandle | undefined {
     const { redis, connectionsMax, credentials, hashes, logger } = setup;
     if (redis === undefined) return undefined;
     const options = { ...setup.options, connectionsMax };
     return newRedisServer(redis, options, {
-      ...{ credentials, hashes, logger, store },
-      core: this.#core,
-      driver: this.#driver,
-      gate: this.#endpoint.gate,
+      ...{ credentials, hashes, logger, store: () => this.#store },
+      core: this.core,
+      driver: this.driver,
+      gate: this.endpoint.gate,
       barrier: this.#barrier,
       turns: this.#turns,
       replySizes: this.#replySizes,
@@ -526,7 +440,7 @@ export class NodeComponents {
         const nowMs = monotonicMs();
         const waitedMs = Math.max(turnMs, this.#waitedMs(nowMs));
         this.#requests.waited(waitedMs, count);
-        this.#core.noteDelay?.(waitedMs, nowMs);
+        this.core.noteDelay(waitedMs, nowMs);
       },
       metrics: this.#requests,
       status: () => this.status(),
@@ -535,22 +449,11 @@ export class NodeComponents {
     });
   }
 
-  #startSnapshots(): void {
-    const core = this.#core;
-    this.#snapshots?.start({
-      get lineage() {
-        return core.lineage;
-      },
-      wallMs: () => core.wallMs(readNow()),
-      isServing: () => core.isServing?.(readNow()) ?? false,
-    });
-  }
-
   /** What the log line of an event says beyond the event's own fields. */
   #factsOf(event: NodeEvent): object | undefined {
-    if (event.type === "overload") return this.#clients.describe(this.#core.heaviestClient);
+    if (event.type === "overload") return this.clients.describe(this.core.heaviestClient);
     if (event.type !== "waitingForSeeds") return undefined;
-    const reasons = [...this.seedErrors()].map(([seed, { message }]) => [seed, message]);
+    const reasons = [...this.seedDiscovery.problems].map(([seed, { message }]) => [seed, message]);
     return { reasons: Object.fromEntries(reasons) };
   }
 }

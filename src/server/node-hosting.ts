@@ -1,5 +1,6 @@
 // What the program around a node can set beyond the node's options, and what a stopped node leaves to it.
 
+import type { NodeCore } from "../core/node-core.ts";
 import type { StopKind } from "../core/shared/warm-start.ts";
 import type { Store } from "../core/store/store.ts";
 import type { SnapshotHead } from "../disk/snapshot-metadata.ts";
@@ -21,6 +22,8 @@ export interface NodeHosting {
   readonly isUnref?: boolean | undefined;
   /** Set if the node shares an application's event loop. Called once if that loop delays replication. */
   readonly onBusyLoop?: ((message: string) => void) | undefined;
+  /** Builds the node's state machine. Tests replace it. */
+  readonly createCore?: (...parts: ConstructorParameters<typeof NodeCore>) => NodeCore;
 }
 
 /** What a stopped node would write to its final snapshot. */

@@ -9,6 +9,7 @@
 // - leave: transfers its slots first, then stops.
 // - a bug: the node's state machine threw. Everything closes at once, and peers treat that as a crash.
 
+import { readNow } from "../io/time/clock.ts";
 import type { Server } from "node:http";
 import type { Server as NetServer } from "node:net";
 import { type Address, formatAddress } from "../base/connection/address.ts";
@@ -102,33 +103,29 @@ export interface RunningServer {
  * Starts a node and resolves as soon as it listens; {@link RunningServer.ready} resolves once it has joined a
  * cluster. The node keeps retrying the seeds in `join` for as long as it runs.
  *
- * @param createCore Replaces the core, for tests.
  * @throws {CacheError} ERR_INVALID_OPTION for an invalid option, or an address that cannot be bound
  */
 export async function openServer(
   options: NodeOptions = {},
-  createCore?: CreateCore,
   hosting: NodeHosting = {},
 ): Promise<RunningServer> {
-  return NodeServer.open(resolveNodeOptions(options, nameByAddress), createCore, hosting);
+  return NodeServer.open(resolveNodeOptions(options, nameByAddress), hosting);
 }
 
 /**
  * Starts a node and resolves once it has joined a cluster and serves requests. After `readyTimeout` it also
  * resolves, with a warning, if the node is still copying data or the cluster is unavailable.
  *
- * @param createCore Replaces the core, for tests.
  * @throws {CacheError} ERR_INVALID_OPTION for an invalid option, or an address that cannot be bound;
  * ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses this node; ERR_UNREACHABLE when no cluster was
  * found within `readyTimeout`; ERR_TIMEOUT when the cluster answered but did not admit the node in that time
  */
 export async function startServer(
   options: NodeOptions = {},
-  createCore?: CreateCore,
   hosting: NodeHosting = {},
 ): Promise<RunningServer> {
   const resolved = resolveNodeOptions(options, nameByAddress);
-  const server = await NodeServer.open(resolved, createCore, hosting);
+  const server = await NodeServer.open(resolved, hosting);
   try {
     await server.readyWithin(resolved.readyTimeoutMs);
     return server;
@@ -164,7 +161,6 @@ class NodeServer implements RunningServer {
   /** Loads the credentials and the snapshot, then binds the ports and builds the node. */
   static async open(
     options: ResolvedNodeOptions,
-    createCore: CreateCore | undefined,
     hosting: NodeHosting,
   ): Promise<NodeServer> {
     const hashes = await loadHashes();
@@ -181,16 +177,12 @@ class NodeServer implements RunningServer {
     }
     warnIfMemoryLimitLow(options.memoryBytes, logger);
     const setup = { options, hashes, logger };
-    const data = createCore === undefined ? options.data : undefined;
     await hosting.store?.reuse(setup, hosting.inherited);
-    const restored = hosting.store ?? (data === undefined ? undefined : new RestoredStore(setup));
+    const restored = hosting.store ?? new RestoredStore(setup);
     const snapshots =
-      data === undefined
-        ? undefined
-        : restored &&
-          (await (await import("./snapshots.ts")).Snapshots.open(data, restored, { ...setup, credentials }));
+      options.data === undefined ? undefined : await (await import("./snapshots.ts")).Snapshots.open(options.data, restored, { ...setup, credentials });
     try {
-      const prepared = { ...setup, ...budget, credentials, createCore, hosting, restored, snapshots };
+      const prepared = { ...setup, ...budget, credentials, hosting, restored, snapshots };
       return await NodeServer.#listen(prepared);
     } catch (error) {
       await snapshots?.finish(undefined);
@@ -248,13 +240,14 @@ class NodeServer implements RunningServer {
       onFatal: (error) => this.#onBug(error),
       answerPage: (target, access) => answerPage(this.#pages(), target, access),
     });
-    servePages(http, this.#pages(), {
+    const { gate } = this.#shell.endpoint;
+servePages(http, this.#pages(), {
       isSecured: setup.credentials.isSecured,
       accessOf: (name, secret) => setup.credentials.accessOf(name, secret, "http"),
       accessProved: (proof) => setup.credentials.accessProved(proof),
-      maybeRefuseLogin: (remoteAddress) => this.#shell.gate.maybeRefuse(remoteAddress, false),
-      onWrongSecret: (remoteAddress) => this.#shell.gate.recordAuthFailure(remoteAddress),
-      onAuthenticated: (remoteAddress) => this.#shell.gate.markAuthenticated(remoteAddress),
+      maybeRefuseLogin: (remoteAddress) => gate.maybeRefuse(remoteAddress, false),
+      onWrongSecret: (remoteAddress) => gate.recordAuthFailure(remoteAddress),
+      onAuthenticated: (remoteAddress) => gate.markAuthenticated(remoteAddress),
     });
     this.#shell.start(http);
     if (setup.hosting.isUnref) this.#shell.unref(http);
@@ -270,23 +263,21 @@ class NodeServer implements RunningServer {
   }
 
   get redisAddress(): string | undefined {
-    return this.#shell.redisAddress;
+    return this.#shell.redis?.address;
   }
 
   status(): NodeStatus {
     return this.#shell.status();
   }
 
-  get clusterId(): string {
-    return this.#shell.clusterId;
-  }
+  get clusterId(): string { return this.#shell.core.clusterId; }
 
   checkSafety(): Promise<SafetyVerdict> {
     return this.#shell.checkSafety();
   }
 
   withholdLocks(lostMs: number): void {
-    this.#shell.withholdLocks(lostMs);
+    this.#shell.core.withholdLocks(lostMs);
   }
 
   get zone(): string {
@@ -296,7 +287,7 @@ class NodeServer implements RunningServer {
   readonly readOwnReplica: InProcessReads["read"] = (key, want) => this.#shell.inProcessReads.read(key, want);
 
   seedErrors(): ReadonlyMap<string, Error> {
-    return this.#shell.clusterId === "" ? this.#shell.seedErrors() : new Map();
+    return this.clusterId === "" ? this.#shell.seedDiscovery.problems : new Map();
   }
 
   /** Waits until the node is ready. Rejects on timeout (0 for none), or if all seeds refuse the node. */
@@ -370,8 +361,8 @@ class NodeServer implements RunningServer {
   }
 
   async #awaitHandover(): Promise<void> {
-    const isDone = () => this.#closing !== undefined || this.#shell.mayExit;
-    this.#shell.prepareStop();
+    const isDone = () => this.#closing !== undefined || this.#shell.core.mayExit;
+    this.#shell.driver.feed({ kind: "stop" });
     await until(isDone, this.#options.stopTimeoutMs);
     if (isDone()) return;
     const message = "stopping before the slots were handed over, so keys may be lost: raise stopTimeout";
@@ -379,7 +370,7 @@ class NodeServer implements RunningServer {
   }
 
   async #leaveRing(timeoutMs: number): Promise<void> {
-    this.#shell.leave();
+    this.#shell.driver.feed({ kind: "leave" });
     await withTimeout(this.#released.promise, timeoutMs, () => {
       const text = `Node ${this.id} has not handed its slots over within ${formatDuration(timeoutMs)}`;
       return new CacheError("ERR_TIMEOUT", `${text}: ${this.status().verdict}`);
@@ -389,20 +380,19 @@ class NodeServer implements RunningServer {
   /** Finishes in-flight requests and shuts down. Peer connections close last, to replicate final writes. */
   async #close(): Promise<void> {
     this.#logger.info({}, "stopping");
-    if (this.#options.redisRedirects && this.#bug === undefined) await this.#shell.redirectRedisClients();
+    if (this.#options.redisRedirects && this.#bug === undefined) await this.#shell.redis?.withdraw();
     this.#http.close();
     if (this.#bug === undefined) {
       this.#shell.drain();
       await until(() => this.#bug !== undefined || this.#shell.isDrained, DRAIN_MS_MAX);
     }
     this.#shell.closeClients();
-    await until(() => this.#shell.clientCount === 0, CLOSE_MS_MAX);
+    await until(() => this.#shell.clients.count === 0, CLOSE_MS_MAX);
     // No final snapshot after a bug: the state may be corrupt.
-    const lineage = this.#bug === undefined ? this.#shell.lineage : undefined;
-    const stopKind = this.#bug === undefined ? this.#shell.stopKind : undefined;
+    const { lineage, stopKind } = this.#bug === undefined ? this.#shell.core : {};
     const finalState = lineage && this.#shell.finalState(this.#options);
     this.#shell.closePeers();
-    await until(() => this.#shell.peerLinkCount === 0, CLOSE_MS_MAX);
+    await until(() => this.#shell.peers.openCount === 0, CLOSE_MS_MAX);
     this.#shell.stop();
     this.#http.closeAllConnections();
     const snapshotFailure = await this.#snapshots?.finish(lineage, stopKind);
@@ -417,9 +407,9 @@ class NodeServer implements RunningServer {
 
   #onChange(): void {
     if (this.#isReady || this.#closing !== undefined) return;
-    const { clusterId, refusal } = this.#shell;
-    if (clusterId === "" && refusal !== undefined) this.#failStart?.(this.#refusedError(refusal));
-    if (!this.#shell.isReady) return;
+    const { refusal } = this.#shell.seedDiscovery;
+if (this.clusterId === "" && refusal !== undefined) this.#failStart?.(this.#refusedError(refusal));
+    if (!this.#shell.core.isReady) return;
     this.#isReady = true;
     this.#snapshots?.resumed();
     this.#logger.info({ address: this.address }, "ready");
@@ -455,16 +445,16 @@ class NodeServer implements RunningServer {
       },
       status: (grants) => filterStatus(this.status(), grants),
       metrics: (options) => this.#shell.metrics(options),
-      browser: (request) => pageAnswer(request, this.#shell.page),
+      browser: (request) => pageAnswer(request, this.#shell.dashboard),
     };
   }
 
   #notReadyReason(needsQuorum: boolean): string | undefined {
     if ((this.#closing ?? this.#stopping) !== undefined) return "stopping";
-    if (this.#shell.clusterId === "") return "no cluster yet, see the log";
+    if (this.clusterId === "") return "no cluster yet, see the log";
     const { isReady, verdict } = this.status();
     if (!isReady) return verdict;
-    return needsQuorum && !this.#shell.hasQuorum ? "this node cannot reach half of the ring" : undefined;
+    return needsQuorum && !this.#shell.core.hasQuorum(readNow()) ? "this node cannot reach half of the ring" : undefined;
   }
 
   #closedError(): CacheError {
@@ -478,7 +468,7 @@ class NodeServer implements RunningServer {
 
   #lateError(timeoutMs: number): CacheError {
     const within = `within ${formatDuration(timeoutMs)}`;
-    if (this.#shell.clusterId !== "")
+    if (this.clusterId !== "")
       return new CacheError(
         "ERR_TIMEOUT",
         `Node ${this.id} was not in the ring ${within}: ${this.status().verdict}`,

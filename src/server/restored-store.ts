@@ -7,7 +7,7 @@ import type { Entry } from "../core/messages/values.ts";
 import type { StopKind, WarmStart } from "../core/shared/warm-start.ts";
 import { isPrepared, isRecordKey } from "../core/store/entry.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
-import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
+import { NO_WATCH, type Store } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
 import { ambiguousCopyError, folderError } from "../disk/data-folder.ts";
 import { isBackupJournal, replayJournal } from "../disk/journal-reader.ts";
@@ -53,13 +53,12 @@ const TOMBSTONE_BYTES_MIN = 4 * 2 ** 20;
 const SLOTS_PER_TURN = 256;
 
 export class RestoredStore {
-  readonly store: Store;
+  readonly store: SegmentStore;
   /** The cluster state in the snapshot; set by {@link load} and {@link reuse}. */
   warm: WarmStart = COLD;
   /** Whether the system has refused memory, so that entries may be missing. */
   isShortOfMemory = false;
   #setup: SnapshotsSetup;
-  readonly #watch = new LateWatch();
 
   constructor(setup: SnapshotsSetup) {
     this.#setup = setup;
@@ -69,7 +68,7 @@ export class RestoredStore {
       this.isShortOfMemory ||= buffer === undefined;
       return buffer;
     };
-    this.store = new SegmentStore(storeOptionsOf(setup.options), setup.hashes, this.#watch, memory);
+    this.store = new SegmentStore(storeOptionsOf(setup.options), setup.hashes, NO_WATCH, memory);
   }
 
   /**
@@ -133,7 +132,7 @@ export class RestoredStore {
     const { store } = this;
     this.#setup = setup;
     this.warm = COLD;
-    this.watchWith(NO_WATCH);
+    store.watchWith(NO_WATCH);
     store.listen({ purged: () => {}, used: () => {}, idle: () => {} });
     store.observe(undefined);
     store.reserve(0);
@@ -153,11 +152,6 @@ export class RestoredStore {
       .filter((member) => member.id !== id || head.node === id)
       .map((member) => (member.id === head.node ? { ...member, id } : member));
     this.warm = { clusterId: head.genesisId, wallMs: head.wallMs, members, ...rest, stop };
-  }
-
-  /** Sets the listener that is told of all changes to the store from now on. */
-  watchWith(watch: StoreWatch): void {
-    this.#watch.target = watch;
   }
 }
 
@@ -179,29 +173,4 @@ async function reopenTransactions(store: Store, head: SnapshotHead): Promise<str
     if (slot % SLOTS_PER_TURN === 0) await nextTurn();
   }
   return preparedKeys;
-}
-
-/** Forwards store changes to a listener that is set later: the store is created before its listener. */
-class LateWatch implements StoreWatch {
-  target = NO_WATCH;
-
-  watches(slot: Parameters<StoreWatch["watches"]>[0]): boolean {
-    return this.target.watches(slot);
-  }
-
-  changed(...change: Parameters<StoreWatch["changed"]>): void {
-    this.target.changed(...change);
-  }
-
-  gone(...change: Parameters<StoreWatch["gone"]>): void {
-    this.target.gone(...change);
-  }
-
-  cleared(...change: Parameters<StoreWatch["cleared"]>): void {
-    this.target.cleared(...change);
-  }
-
-  invalidated(...change: Parameters<StoreWatch["invalidated"]>): void {
-    this.target.invalidated(...change);
-  }
 }

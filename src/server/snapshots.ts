@@ -44,14 +44,7 @@ type Occasion = "periodic" | "operator" | "stop";
 type Setup = SnapshotsSetup & Pick<KeptPlace, "credentials">;
 
 /** What the snapshot writer needs from the running node. */
-export interface SnapshotSource {
-  /** The cluster ID and ring members to record; see {@link NodeCore.lineage}. */
-  readonly lineage: NodeCore["lineage"];
-  /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
-  wallMs(): number;
-  /** Whether the node is currently serving clients. */
-  isServing(): boolean;
-}
+export type SnapshotSource = Pick<NodeCore, "lineage" | "wallMs" | "isServing">;
 
 /** Loads the newest snapshot at startup, and schedules and writes new ones. */
 export class Snapshots {
@@ -328,7 +321,7 @@ export class Snapshots {
 
   #begin(occasion: Occasion, signal: AbortSignal): Promise<Written> {
     const shouldThrottle = (): boolean =>
-      this.#journal.share <= JOURNAL_SHARE_DUE && this.#source?.isServing() === true;
+      this.#journal.share <= JOURNAL_SHARE_DUE && this.#source?.isServing(readNow()) === true;
     const written = this.#write(this.#source?.lineage, occasion, { shouldThrottle, signal });
     // `#write` has already logged and counted any failure.
     const ended = (): void => {
@@ -344,7 +337,7 @@ export class Snapshots {
     if (isStopping()) throw new Error(STOPPING);
     if (lineage === undefined) throw new Error("This node is not in sync yet: the previous snapshot is kept");
     const beganMs = monotonicMs();
-    const wallMs = Math.floor(this.#source?.wallMs() ?? readNow().wallMs);
+    const wallMs = Math.floor(this.#source?.wallMs(readNow()) ?? readNow().wallMs);
     const { name: node, cluster } = this.#options;
     const isBackup = occasion === "operator" || wallMs < this.#backupUntilMs;
     let written: Written | undefined;

@@ -35,11 +35,9 @@ export async function runNode(flags: NodeFlags): Promise<void> {
   if (hasSmallQuota(quota, flags) && !(await prepareForSmallQuota(flags))) return;
   const onEvent = flags.supervised ? reportCluster : undefined;
   const hosting = { advertisedRedisPort: flags.advertiseRedisPort };
-  const server = await openServer({ ...nodeOptions(flags), onEvent }, undefined, hosting).catch(
-    (error: unknown) => {
-      throw toUsageError(error, flags.secretFile);
-    },
-  );
+  const server = await openServer({ ...nodeOptions(flags), onEvent }, hosting).catch((error: unknown) => {
+    throw toUsageError(error, flags.secretFile);
+  });
   let isStopping = false;
   const stop = (): boolean => {
     if (isStopping) return false;

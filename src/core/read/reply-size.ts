@@ -14,11 +14,11 @@ export const RESERVED_REPLY_BYTES_MIN = 16 * 1024;
 const DECAY = 0.95;
 
 export class ReplySize {
-  readonly #store: Store | undefined;
+  readonly #store: Store;
   readonly #view: Pick<ClusterView, "ring" | "self">;
   #recentBytes = 0;
 
-  constructor(store: Store | undefined, view: Pick<ClusterView, "ring" | "self">) {
+  constructor(store: Store, view: Pick<ClusterView, "ring" | "self">) {
     this.#store = store;
     this.#view = view;
   }
@@ -35,7 +35,6 @@ export class ReplySize {
    */
   expect(key: string, select?: Uint8Array): number {
     const store = this.#store;
-    if (store === undefined) return 0;
     if (store.hadLargeValues === false && this.#recentBytes < RESERVED_REPLY_BYTES_MIN) return 0;
     const bytes = this.#estimate(store, key, select);
     return bytes < RESERVED_REPLY_BYTES_MIN ? 0 : Math.round(bytes);

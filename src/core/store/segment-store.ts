@@ -159,7 +159,7 @@ interface Arrival {
 export class SegmentStore implements Store {
   readonly #options: Required<SegmentStoreOptions>;
   readonly #tombstoneBytesMax: number;
-  readonly #watch: StoreWatch;
+  #watch: StoreWatch;
   readonly #hashes: Hashes;
   #listener = NO_LISTENER;
   #observer: KeyObserver | undefined;
@@ -415,6 +415,10 @@ export class SegmentStore implements Store {
     return (
       value === undefined && version <= this.invalidations.retiredVersion && !this.#table.isTombstone(held)
     );
+  }
+
+  watchWith(watch: StoreWatch): void {
+    this.#watch = watch;
   }
 
   listen(listener: StoreListener): void {

@@ -110,7 +110,7 @@ function withTestFolder(options: NodeOptions): NodeOptions {
 async function openPrivateBackend(client: CacheOptions, node: NodeOptions): Promise<Backend> {
   const { startServer } = await import("../../server/node.ts");
   const options = { ...node, listen: "127.0.0.1:0", secret: newSecret() };
-  const server = await startServer(options, undefined, { isUnref: true });
+  const server = await startServer(options, { isUnref: true });
   if (node.data !== undefined) stopWhenIdle(server);
   return { client: ownClientOptions(server, client), release: () => server.stop() };
 }

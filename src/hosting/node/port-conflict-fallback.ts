@@ -22,7 +22,7 @@ export interface Placement {
 export async function placeNode(options: NodeOptions, placement: Placement): Promise<RunningServer> {
   const { places, hosting, gives } = placement;
   try {
-    return await openServer({ ...options, ...places[0] }, undefined, hosting);
+    return await openServer({ ...options, ...places[0] }, hosting);
   } catch (error) {
     if (!(error instanceof CacheError) || gives === "nothing") throw error;
     const { option, systemCode } = error.details;

@@ -43,7 +43,7 @@ export interface KeyLookupPorts {
   readonly view: ClusterView;
   monoMs(): number;
   wallMs(): number;
-  store(): Store | undefined;
+  readonly store: Store;
   isLoading(key: string): boolean;
   askCopy(member: MemberId, key: string): Promise<CopyState | undefined>;
 }
@@ -85,9 +85,7 @@ export class KeyLookup {
 
   /** Reports what this node's own copy of the key holds. */
   copyOf(key: string): CopyState {
-    const { wallMs, isLoading } = this.#ports;
-    const store = this.#ports.store();
-    if (store === undefined) return { state: "unknown" };
+    const { store, wallMs, isLoading } = this.#ports;
     return copyStateOf(key, { store, wallMs: wallMs(), isLoading: isLoading(key), textOf });
   }
 

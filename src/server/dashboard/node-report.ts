@@ -16,8 +16,7 @@ import { Samples } from "./traffic-samples.ts";
 export interface OwnReportPorts {
   coreStatus(): NodeStatus;
   readonly view: ClusterView;
-  /** The node's store; `undefined` if a test has replaced the node's state machine. */
-  store(): Store | undefined;
+  readonly store: Store;
   clients(): number;
   redisClients(): number;
   readonly metrics: RequestMetrics;
@@ -108,23 +107,22 @@ export class OwnReport {
   }
 
   #countKeysInTransit(): number {
-    const [{ ring, self }, store] = [this.#ports.view, this.#ports.store()];
-    if (ring === undefined || store === undefined) return 0;
+    const { ring, self } = this.#ports.view;
+    if (ring === undefined) return 0;
     let keys = 0;
     for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++)
-      if (!ring.isReplica(slot, self)) keys += store.count(slot);
+      if (!ring.isReplica(slot, self)) keys += this.#ports.store.count(slot);
     return keys;
   }
 
   #censusAt(atMs: number): KeyStats {
     if (this.#census !== undefined && atMs - this.#census.atMs < SAMPLE_MS) return this.#census.of;
-    const [ring, store] = [this.#ports.view.ring, this.#ports.store()];
-    if (ring === undefined || store === undefined) return { prefixes: [], largest: [] };
-    const { self } = this.#ports.view;
+    const { ring, self } = this.#ports.view;
+    if (ring === undefined) return { prefixes: [], largest: [] };
     const others: Slot[] = [];
     for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++)
       if (ring.isReplica(slot, self) && ring.ownerOf(slot) !== self) others.push(slot);
-    const of = this.#keySampler.next({ owned: ring.ownedSlots(self), others }, store);
+    const of = this.#keySampler.next({ owned: ring.ownedSlots(self), others }, this.#ports.store);
     this.#census = { atMs, of };
     return of;
   }

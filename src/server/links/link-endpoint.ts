@@ -52,15 +52,9 @@ export interface LinkEndpointSetup extends ConnectionBudget {
 }
 
 export interface LinkEndpointPorts {
-  readonly identity: Omit<LocalIdentity, "clusterId" | "generation" | "isWarm">;
+  identity(): LocalIdentity;
   readonly barrier: ReadBarrier;
   readonly turns: RoundRobinScheduler;
-  /** The cluster ID; "" while unknown. */
-  clusterId(): string;
-  generation(): number;
-  isWarm(): boolean;
-  lastRun(): LocalIdentity["lastRun"];
-  standing(): LocalIdentity["standing"];
   /** Called with each authenticated incoming connection. Returns the handlers for its messages. */
   accept(link: Link): LinkHandlers;
   /** Called when a connection is refused, by a connection limit or in its handshake. */
@@ -106,7 +100,7 @@ export class LinkEndpoint {
       },
     });
     this.#acceptor = new LinkAcceptor({
-      identity: () => this.#localIdentity(),
+      identity: ports.identity,
       secret: () => this.#credentials.secrets,
       findUser: this.#credentials.findUser,
       barrier: ports.barrier,
@@ -146,7 +140,7 @@ export class LinkEndpoint {
   /** Opens a link to another node. */
   dial(
     target: Pick<DialOptions, "address" | "path" | "onLink" | "ip">,
-    identity = this.#localIdentity(),
+    identity = this.#ports.identity(),
   ): Promise<Link> {
     return dialLink({
       ...target,
@@ -180,7 +174,7 @@ export class LinkEndpoint {
   /** Whether a dial failed because this node itself answered. */
   isSelfDial(error: unknown): boolean {
     const { reason } = (error as CacheError).details ?? {};
-    return reason === reachedItself(this.#ports.identity);
+    return reason === reachedItself(this.#ports.identity());
   }
 
   /** Aborts the dials in flight, and any later ones. */
@@ -191,17 +185,6 @@ export class LinkEndpoint {
   /** Stops accepting, and closes the accepted links that remain. */
   close(): void {
     this.#acceptor.close();
-  }
-
-  #localIdentity(): LocalIdentity {
-    return {
-      ...this.#ports.identity,
-      generation: this.#ports.generation(),
-      clusterId: this.#ports.clusterId(),
-      isWarm: this.#ports.isWarm(),
-      lastRun: this.#ports.lastRun(),
-      standing: this.#ports.standing(),
-    };
   }
 
   /** Wraps `onLink`, so that a new link is closed instead if its secret was revoked during the handshake. */

@@ -105,7 +105,7 @@ function wiringOf(node: NodeProcess, hashes: Hashes): RedisWiring {
     core: node.core,
     driver: { feed: (input: Input) => node.feed(input), look: () => node.loop.now },
     store: () => node.store,
-    replySizes: new ReplySize(node.store, node.core!.view!),
+    replySizes: new ReplySize(node.store!, node.core!.view!),
     status: () => node.status,
     hashes,
     metrics: new RequestMetrics(),

@@ -44,7 +44,7 @@ export class ModelledCluster {
         logger: createLogger("silent", name),
       });
       this.#stores.set(name, store.store);
-      servers.push(await openServer(given, undefined, { store }));
+      servers.push(await openServer(given, { store }));
     }
     await Promise.all(servers.map(({ ready }) => ready));
     await vi.waitFor(() => ok(servers.every((server) => server.status().isSafe)), {

@@ -31,11 +31,15 @@ afterEach(async () => {
 /** Starts a node with a scripted state machine, which reports the cluster ID that it was given. */
 async function open(options: NodeOptions = {}, core = new ScriptedCore()) {
   let coreOptions: NodeCoreOptions | undefined;
-  const server = await openServer({ listen: "127.0.0.1:0", name: "n1", ...options }, (given) => {
-    coreOptions = given;
-    core.clusterId = given.clusterId;
-    return core;
-  });
+  const server = await openServer(
+    { listen: "127.0.0.1:0", name: "n1", ...options },
+    {
+      createCore: (given) => {
+        coreOptions = given;
+        return core.standInFor(given);
+      },
+    },
+  );
   running.push(server);
   return { server, core, coreOptions: coreOptions! };
 }
@@ -485,10 +489,10 @@ describe("RunningServer.leave", () => {
 
 describe("startServer", () => {
   const start = (options: NodeOptions, core = new ScriptedCore()) =>
-    startServer({ listen: "127.0.0.1:0", name: "n1", ...options }, (given) => {
-      core.clusterId = given.clusterId;
-      return core;
-    }).then((server) => {
+    startServer(
+      { listen: "127.0.0.1:0", name: "n1", ...options },
+      { createCore: (given) => core.standInFor(given) },
+    ).then((server) => {
       running.push(server);
       return server;
     });

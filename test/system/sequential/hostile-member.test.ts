@@ -4,16 +4,13 @@
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
-import { Prng } from "../../../src/base/hashing/prng.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { GossipMessage, MemberRecord } from "../../../src/core/messages/members.ts";
 import type { PeerMessage } from "../../../src/core/messages/message.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { NodeCore } from "../../../src/core/node-core.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
-import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { connect, type EmbeddedNode, type NodeEvent, startNode } from "../../../src/index.ts";
-import { loadHashes } from "../../../src/io/hashes.ts";
 import { type RunningServer, startServer } from "../../../src/server/node.ts";
 
 const SECRET = "a secret of more than sixteen bytes";
@@ -34,16 +31,14 @@ class HostileNode {
   #said: readonly Forged[] = [];
 
   async start(join: string): Promise<void> {
-    const hashes = await loadHashes();
-    const server = await startServer({ ...common, name: EVIL, join }, (options, now) => {
-      const store = new SegmentStore({ bytesMax: 2 ** 25 }, hashes);
-      const core = new NodeCore(options, { store, hashes, prng: new Prng(1) }, now);
+    const createCore = (...parts: ConstructorParameters<typeof NodeCore>): NodeCore => {
+      const core = new NodeCore(...parts);
       this.#core = core;
       const step = core.step.bind(core);
       core.step = (input: Input, at: Now) => [...step(input, at), ...this.#forge(at)];
       return core;
-    });
-    nodes.push(server);
+    };
+    nodes.push(await startServer({ ...common, name: EVIL, join }, { createCore }));
   }
 
   /** Sends the forged messages the next time that the node's state machine runs. */

@@ -6,8 +6,10 @@ import { noPathCounts } from "../../../src/core/cluster/path-counts.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
 import type { Message, Path } from "../../../src/core/messages/message.ts";
 import { PROTOCOL_MAX } from "../../../src/core/messages/protocol.ts";
+import type { NodeCore } from "../../../src/core/node-core.ts";
+import type { NodeCoreOptions } from "../../../src/core/options.ts";
 import { NOT_ALONE } from "../../../src/core/read/reads.ts";
-import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
+import type { Effect, Input, Machine, Now } from "../../../src/core/state-machine.ts";
 import type { NodeStatus } from "../../../src/core/status.ts";
 import {
   type Link,
@@ -15,11 +17,10 @@ import {
   OPEN_ACCESS,
   type RemoteIdentity,
 } from "../../../src/io/links/link.ts";
-import type { NodeMachine } from "../../../src/server/core-factory.ts";
 import { CAPABILITIES } from "../../../src/wire/handshake.ts";
 
 /** A fake state machine that records its inputs, and answers each with the result of `respond`. */
-export class ScriptedCore implements NodeMachine {
+export class ScriptedCore implements Machine<Input, Effect> {
   readonly inputs: Input[] = [];
   readonly times: Now[] = [];
   respond: (input: Input, now: Now) => readonly Effect[] = () => [];
@@ -30,6 +31,21 @@ export class ScriptedCore implements NodeMachine {
   }
 
   statusNow: NodeStatus = aStatus();
+  linkGeneration = 1;
+  readonly mayExit = true;
+  readonly isWarm = false;
+  readonly hasQuorum = () => true;
+  readonly wouldJoin = () => true;
+  readonly standing = () => undefined;
+  readonly noticeIfSuperseded = () => undefined;
+  readonly giveBack = () => {};
+
+  /** Takes the place of the state machine of a node with these options. */
+  standInFor({ clusterId, generation }: NodeCoreOptions): NodeCore {
+    this.clusterId = clusterId;
+    this.linkGeneration = generation;
+    return this as unknown as NodeCore;
+  }
 
   step(input: Input, now: Now): readonly Effect[] {
     this.inputs.push(input);
