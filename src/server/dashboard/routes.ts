@@ -8,6 +8,7 @@ import type { ClusterReport, KeyReport, SearchReport } from "../../dashboard/nod
 import { prefixOfPath } from "../../io/namespace-prefix.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";
+import { jsonAnswer, textAnswer } from "../observability/http.ts";
 
 /** The data sources of the routes. */
 export interface PageSources {
@@ -19,7 +20,6 @@ export interface PageSources {
   search(prefixes: readonly string[]): Promise<SearchReport>;
 }
 
-const TEXT = "text/plain; charset=utf-8";
 /** A search scans all slots once for each prefix, and ignores further ones. */
 const SEARCHED_PREFIXES_MAX = 4;
 const API_PATHS = ["/page/cluster", "/page/key", "/page/copy", "/page/search"];
@@ -48,22 +48,14 @@ export async function pageAnswer(
   // Reject cross-site requests, which browsers mark in this header.
   const { "sec-fetch-site": site = "none" } = headers;
   if (site !== "same-origin" && site !== "none")
-    return {
-      status: 403,
-      type: TEXT,
-      body: "Cross-site requests are not allowed: use this node's dashboard\n",
-    };
+    return textAnswer(403, "Cross-site requests are not allowed: use this node's dashboard");
   const asked = new URLSearchParams(query);
   if (path === "/page/cluster")
     return json(withGrantedKeys(await sources.cluster(Number(asked.get("since")) || 0), access.grants));
   if (path === "/page/search") return await searchAnswer(asked.getAll("prefix"), access.grants, sources);
   const key = asked.get("key") ?? "";
   if (key === "" || Buffer.byteLength(key) > KEY_BYTES_MAX)
-    return {
-      status: 400,
-      type: TEXT,
-      body: `Missing or invalid key: pass ?key=... with 1 to ${KEY_BYTES_MAX} bytes\n`,
-    };
+    return textAnswer(400, `Missing or invalid key: pass ?key=... with 1 to ${KEY_BYTES_MAX} bytes`);
   return await (path === "/page/key" ? keyAnswer : copyAnswer)(key, access.grants, sources);
 }
 
@@ -89,7 +81,7 @@ async function searchAnswer(
   const named = text === "" || text.includes(NAMESPACE_MARK) ? [] : [prefixOfPath(escaped(text))];
   const prefixes = [...new Set([text, ...named, ...others])].slice(0, SEARCHED_PREFIXES_MAX);
   if (prefixes.some((prefix) => Buffer.byteLength(prefix) > KEY_BYTES_MAX))
-    return { status: 400, type: TEXT, body: `Invalid prefix: pass at most ${KEY_BYTES_MAX} bytes\n` };
+    return textAnswer(400, `Invalid prefix: pass at most ${KEY_BYTES_MAX} bytes`);
   // Permissions are granted by prefix, so checking the search prefix as a key covers all matching keys.
   const granted = prefixes.filter((prefix) => maySeeKey(grants, prefix));
   if (granted.length > 0) return json(JSON.stringify(await sources.search(granted)));
@@ -105,10 +97,9 @@ async function keyAnswer(key: string, grants: Grants | undefined, sources: PageS
 
 function copyAnswer(key: string, grants: Grants | undefined, sources: PageSources): Answer {
   if (maySeeKey(grants, key)) return json(JSON.stringify(sources.copy(key)));
-  return { status: 403, type: TEXT, body: "This user may not read the key\n" };
+  return textAnswer(403, "This user may not read the key");
 }
 
 function json(body: string): Answer {
-  const headers = { "cross-origin-resource-policy": "same-origin" };
-  return { status: 200, type: "application/json", body: `${body}\n`, headers };
+  return jsonAnswer(body, { "cross-origin-resource-policy": "same-origin" });
 }

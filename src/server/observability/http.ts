@@ -80,17 +80,12 @@ export interface Answer {
   readonly status: number;
   readonly type: string;
   readonly body: string;
-  readonly headers?: Readonly<Record<string, string | readonly string[]>>;
+  readonly headers?: Readonly<Record<string, string | readonly string[]>> | undefined;
 }
 
-const TEXT = "text/plain; charset=utf-8";
 /** The `WWW-Authenticate` challenges. Basic comes first, because some clients read only the first. */
 const CHALLENGES = ['Basic realm="ringhold", charset="UTF-8"', 'Bearer realm="ringhold"'];
-const NOT_FOUND: Answer = {
-  status: 404,
-  type: TEXT,
-  body: "Not found: there are /, /healthz, /readyz, /safez, /status and /metrics\n",
-};
+const NOT_FOUND = textAnswer(404, "Not found: there are /, /healthz, /readyz, /safez, /status and /metrics");
 
 /** Creates an HTTP or HTTPS server with strict limits. {@link servePages} adds its request handler. */
 export function createHttpServer({ tls, connectionsMax }: HttpOptions): Server {
@@ -145,7 +140,7 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
     else if (login !== undefined) guard.onWrongSecret?.(remoteOf(request));
     let answer = answerTo(pages, guard, request, access);
     if (limit !== undefined && "status" in answer && answer.status === 401)
-      answer = { status: 429, type: TEXT, body: `${CONNECTION_LIMITS[limit]}\n` };
+      answer = textAnswer(429, CONNECTION_LIMITS[limit]);
     // Request bodies are never read, so a connection that sent one cannot carry another request.
     const isLast = access === undefined || hasBody(request);
     if (isLast) ending.add(request.socket);
@@ -186,18 +181,11 @@ function answerTo(
   request: RequestHead,
   access: Access | undefined,
 ): Answer | Promise<Answer> {
-  if (hasTooManyHeaders(request)) return { status: 431, type: TEXT, body: "Too many headers\n" };
+  if (hasTooManyHeaders(request)) return textAnswer(431, "Too many headers");
   // Reject cross-origin browser requests, so that a web page cannot query the node.
-  if (request.headers.origin !== undefined)
-    return { status: 403, type: TEXT, body: "Cross-origin requests are not allowed\n" };
-  if (request.method !== "GET" && request.method !== "HEAD") {
-    return {
-      status: 405,
-      type: TEXT,
-      body: "Only GET and HEAD are allowed\n",
-      headers: { allow: "GET, HEAD" },
-    };
-  }
+  if (request.headers.origin !== undefined) return textAnswer(403, "Cross-origin requests are not allowed");
+  if (request.method !== "GET" && request.method !== "HEAD")
+    return textAnswer(405, "Only GET and HEAD are allowed", { allow: "GET, HEAD" });
   const { path, host } = targetOf(request);
   const { headers, url = "" } = request;
   const query = url.includes("?") ? url.slice(url.indexOf("?") + 1) : "";
@@ -209,34 +197,20 @@ function answerTo(
   if (path === "/healthz") return probeAnswer(pages.health(), isAdmin);
   if (path === "/readyz") return probeAnswer(pages.ready(parameters.get("quorum") === "true"), isAdmin);
   if (path === "/safez") return pages.safe().then((verdict) => probeAnswer(verdict, isAdmin));
-  if (isForeign)
-    return {
-      status: 403,
-      type: TEXT,
-      body: "Host header not allowed: use localhost or a loopback address\n",
-    };
+  if (isForeign) return textAnswer(403, "Host header not allowed: use localhost or a loopback address");
   // Authenticate before routing, so that a 404 does not reveal which paths exist.
   if (access === undefined) {
     // A challenge would make a browser hold the dashboard's request behind a login dialog.
     if (path.startsWith("/page/") && headers.authorization !== undefined)
-      return { status: 401, type: TEXT, body: "The login is not valid\n" };
+      return textAnswer(401, "The login is not valid");
     const challenges = { "www-authenticate": CHALLENGES, [CHALLENGE_HEADER]: challengeAt(wallMs()) };
-    return { status: 401, type: TEXT, body: "The cluster's secret is required\n", headers: challenges };
+    return textAnswer(401, "The cluster's secret is required", challenges);
   }
-  if (!isAdmin) return { status: 403, type: TEXT, body: "This user lacks the admin permission\n" };
-  if (path === "/status")
-    return {
-      status: 200,
-      type: "application/json",
-      body: `${JSON.stringify(pages.status(access.grants))}\n`,
-    };
+  if (!isAdmin) return textAnswer(403, "This user lacks the admin permission");
+  if (path === "/status") return jsonAnswer(JSON.stringify(pages.status(access.grants)));
   if (path === "/metrics") {
-    const hasWholeKeys = parameters.get("keys") === "true";
-    return {
-      status: 200,
-      type: METRICS_CONTENT_TYPE,
-      body: pages.metrics({ hasWholeKeys, grants: access.grants }),
-    };
+    const body = pages.metrics({ hasWholeKeys: parameters.get("keys") === "true", grants: access.grants });
+    return { status: 200, type: METRICS_CONTENT_TYPE, body };
   }
   return pages.browser?.({ path, query, headers, access }).then((answer) => answer ?? NOT_FOUND) ?? NOT_FOUND;
 }
@@ -251,7 +225,15 @@ function remoteOf({ socket }: IncomingMessage): string {
 }
 
 function probeAnswer({ isGood, verdict, line = verdict }: Verdict, isAdmin: boolean): Answer {
-  return { status: isGood ? 200 : 503, type: TEXT, body: `${isAdmin ? line : verdict}\n` };
+  return textAnswer(isGood ? 200 : 503, isAdmin ? line : verdict);
+}
+
+export function textAnswer(status: number, line: string, headers?: Answer["headers"]): Answer {
+  return { status, type: "text/plain; charset=utf-8", body: `${line}\n`, headers };
+}
+
+export function jsonAnswer(text: string, headers?: Answer["headers"]): Answer {
+  return { status: 200, type: "application/json", body: `${text}\n`, headers };
 }
 
 function accessIn(guard: HttpGuard, header = "", target = ""): Access | undefined {
