@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
+import { unlessMissing } from "../io/os/system-files.ts";
 import { packageFolder, packageVersion } from "../local/package-folder.ts";
 
 /** Names the commit only if `folder` is a clone. An installed package lies in the user's own repository. */
@@ -14,13 +15,6 @@ export function describeEnvironment(folder = packageFolder()): string {
 }
 
 function commitOf(cwd: string): string {
-  try {
-    return execFileSync("git", ["rev-parse", "--short", "HEAD"], {
-      cwd,
-      encoding: "utf8",
-      stdio: "pipe",
-    }).trim();
-  } catch {
-    return "";
-  }
+  const options = { cwd, encoding: "utf8", stdio: "pipe" } as const;
+  return unlessMissing(() => execFileSync("git", ["rev-parse", "--short", "HEAD"], options).trim()) ?? "";
 }

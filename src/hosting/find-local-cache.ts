@@ -1,7 +1,7 @@
 // Finds an application's local caches without attaching, so that it neither starts one nor keeps it alive.
 
 import { CacheError } from "../base/errors.ts";
-import { unlessMissing } from "../io/os/os-process.ts";
+import { unlessMissing } from "../io/os/system-files.ts";
 import { applicationOf } from "./channel/application-identity.ts";
 import { environmentOf, topicsOf } from "./channel/environments.ts";
 import type { HostChannel } from "./channel/host-channel.ts";

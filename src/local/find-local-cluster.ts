@@ -3,7 +3,8 @@
 
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { processState, unlessMissing } from "../io/os/os-process.ts";
+import { processState } from "../io/os/os-process.ts";
+import { unlessMissing } from "../io/os/system-files.ts";
 import { flagOf, type ScannedNode, scanNodes } from "./node-scan.ts";
 import { orphansOf } from "./orphans.ts";
 import { addressOf, livingNodes, STATE_DIRECTORY, StateDirectory } from "./state-directory.ts";

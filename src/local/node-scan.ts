@@ -2,9 +2,10 @@
 // belong to another project, or `git clean` may have deleted it. A node's stderr is its log, which names the
 // state directory even after that is gone. This needs Linux's /proc; elsewhere no node is found.
 
-import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { readFileSync, readlinkSync, statSync } from "node:fs";
 import { compareNames } from "../base/text/name-order.ts";
-import { identifyProcess, type ProcessIdentity, unlessMissing } from "../io/os/os-process.ts";
+import { identifyProcess, type ProcessIdentity } from "../io/os/os-process.ts";
+import { processIds, unlessMissing } from "../io/os/system-files.ts";
 
 const LOG_FILE = /^(.+)\/logs\/(node-\d+)\.log(?: \(deleted\))?$/s;
 
@@ -19,8 +20,7 @@ export interface ScannedNode {
 
 /** Returns the nodes that share this process's network, ordered by their number. */
 export function scanNodes(): ScannedNode[] {
-  const pids = unlessMissing(() => readdirSync("/proc").filter((name) => /^\d+$/.test(name))) ?? [];
-  return pids
+  return processIds()
     .flatMap((pid) => unlessMissing(() => nodeWith(pid)) ?? [])
     .sort((a, b) => compareNames(a.name, b.name));
 }
@@ -30,7 +30,7 @@ export function flagOf({ words }: Pick<ScannedNode, "words">, flag: string): str
   return words.find((_, index) => words[index - 1] === flag);
 }
 
-function nodeWith(pid: string): ScannedNode | undefined {
+function nodeWith(pid: number): ScannedNode | undefined {
   const [, stateDirectory, name] = LOG_FILE.exec(readlinkSync(`/proc/${pid}/fd/2`)) ?? [];
   if (stateDirectory === undefined || name === undefined) return undefined;
   // Root can see the nodes of every user and container.
@@ -39,7 +39,7 @@ function nodeWith(pid: string): ScannedNode | undefined {
     (kind) => readlinkSync(`/proc/${pid}/ns/${kind}`) === readlinkSync(`/proc/self/ns/${kind}`),
   );
   const words = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
-  const [address, identity] = [flagOf({ words }, "--listen"), identifyProcess(Number(pid))];
+  const [address, identity] = [flagOf({ words }, "--listen"), identifyProcess(pid)];
   if (!isOwn || !isNear || !words.join(" ").includes(` node --name ${name} `)) return undefined;
   return address && identity ? { name, address, stateDirectory, process: identity, words } : undefined;
 }

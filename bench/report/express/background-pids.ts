@@ -1,7 +1,7 @@
 // Finds the background processes of `createCache` by their title. Needs Linux.
 
 import { readdirSync } from "node:fs";
-import { readSystemFile } from "../../../src/server/resources/memory-limits.ts";
+import { readSystemFile } from "../../../src/io/os/system-files.ts";
 
 /** Returns the processes that run a node of the cache with this RINGHOLD_CLUSTER. */
 export function backgroundPids(cluster: string): number[] {

@@ -3,6 +3,7 @@
 
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
+import { unlessMissing } from "../../io/os/system-files.ts";
 
 /** The names to try. Ringhold's own repository has several major versions, under aliases. */
 const NAMES = { ioredis: ["ioredis", "ioredis6"], redis: ["redis", "redis6"], memjs: ["memjs"] } as const;
@@ -10,16 +11,10 @@ export type ClientPackage = keyof typeof NAMES;
 
 /** Returns the path of the package's main file, or `undefined` if it is not installed. */
 function findPackage(name: ClientPackage): string | undefined {
-  for (const loader of [createRequire(resolve("package.json")), createRequire(import.meta.url)]) {
-    for (const each of NAMES[name]) {
-      try {
-        return loader.resolve(each);
-      } catch {
-        // Try the next name or place.
-      }
-    }
-  }
-  return undefined;
+  const loaders = [createRequire(resolve("package.json")), createRequire(import.meta.url)];
+  return loaders.flatMap((loader) =>
+    NAMES[name].flatMap((each) => unlessMissing(() => loader.resolve(each)) ?? []),
+  )[0];
 }
 
 /** Returns the package's exports. @throws {Error} if it is not installed */

@@ -1,7 +1,7 @@
 // CPU time of processes. On a noisy machine, CPU per operation is far more stable than latency.
 
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { statFieldsOf, unlessMissing } from "../../io/os/system-files.ts";
 
 let ticksPerSecond: number | undefined;
 
@@ -22,24 +22,12 @@ export function ownCpuMicros(): number {
   return user + system;
 }
 
-/**
- * Returns a process's user plus system CPU time in clock ticks, from /proc/PID/stat. Parsing starts after the
- * last ")", because the process name in parentheses may itself contain spaces or ")".
- */
+/** Returns a process's user plus system CPU time in clock ticks. */
 function ticksOf(pid: number): number {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    return Number(fields[11]) + Number(fields[12]);
-  } catch {
-    return 0;
-  }
+  const { 11: user = 0, 12: system = 0 } = statFieldsOf(pid);
+  return Number(user) + Number(system);
 }
 
 function readTicksPerSecond(): number {
-  try {
-    return Number(execFileSync("getconf", ["CLK_TCK"], { encoding: "utf8" })) || 100;
-  } catch {
-    return 100;
-  }
+  return Number(unlessMissing(() => execFileSync("getconf", ["CLK_TCK"], { encoding: "utf8" }))) || 100;
 }

@@ -1,6 +1,7 @@
 // Chooses the Redis-compatible server that benchmarks compare with: Valkey if it is installed, else Redis.
 
 import { execFileSync } from "node:child_process";
+import { unlessMissing } from "../../io/os/system-files.ts";
 
 export interface RedisProgram {
   readonly product: "Valkey" | "Redis";
@@ -35,12 +36,8 @@ export function requireRedis(): RedisProgram {
 }
 
 function probe(server: string, env: NodeJS.ProcessEnv): RedisProgram | undefined {
-  let text: string;
-  try {
-    text = execFileSync(server, ["--version"], { encoding: "utf8", env, stdio: "pipe" });
-  } catch {
-    return undefined;
-  }
+  const text =
+    unlessMissing(() => execFileSync(server, ["--version"], { encoding: "utf8", env, stdio: "pipe" })) ?? "";
   // Tell Redis from Valkey by the `--version` output, because Valkey may be installed as redis-server. Any
   // output that does not start with "Redis" counts as Valkey: Valkey 7 prints only "Server".
   const version = /\bv=(\d+\.\d+\.\d+)/.exec(text)?.[1];

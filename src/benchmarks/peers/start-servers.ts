@@ -6,6 +6,7 @@ import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_pro
 import { createConnection } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { unlessMissing } from "../../io/os/system-files.ts";
 import type { LocalClusterOptions } from "../../local/cluster-options.ts";
 import { findFreePorts } from "../../local/free-port.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
@@ -38,12 +39,8 @@ export async function stopOnFailure<T>(servers: Pick<Servers, "stop">, setUp: ()
 
 /** Returns the version that `program --version` prints, or `undefined` if the program is not installed. */
 export function versionOf(program: string): string | undefined {
-  try {
-    const text = execFileSync(program, ["--version"], { encoding: "utf8" });
-    return /\d+\.\d+\.\d+/.exec(text)?.[0];
-  } catch {
-    return undefined;
-  }
+  const text = unlessMissing(() => execFileSync(program, ["--version"], { encoding: "utf8" }));
+  return /\d+\.\d+\.\d+/.exec(text ?? "")?.[0];
 }
 
 /**

@@ -6,11 +6,11 @@
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import spawnCommand from "cross-spawn";
 import { ignoreError } from "../../io/network/ignore-socket-error.ts";
 import { identifyProcess } from "../../io/os/os-process.ts";
+import { processIds, statFieldsOf } from "../../io/os/system-files.ts";
 import { sleep } from "../../io/time/real-timers.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
@@ -110,7 +110,7 @@ async function untilEmpty(group: number): Promise<void> {
   while (signalGroup(group, 0)) {
     if (!members.some((pid) => isRunningIn(group, pid))) {
       const before = members.join();
-      members = listedMembers(group);
+      members = processIds().filter((pid) => groupOf(pid) === group);
       // Only zombies seem to remain. Confirm that with a second scan: one scan of /proc can miss a new child.
       const isUnchanged = members.length > 0 && members.join() === before;
       if (isUnchanged) return;
@@ -119,26 +119,11 @@ async function untilEmpty(group: number): Promise<void> {
   }
 }
 
-/** Returns the pids in the process group, or an empty list on systems without /proc. */
-function listedMembers(group: number): readonly number[] {
-  try {
-    return readdirSync("/proc")
-      .map(Number)
-      .filter((pid) => pid > 0 && groupOf(pid) === group);
-  } catch {
-    return [];
-  }
-}
-
 function isRunningIn(group: number, pid: number): boolean {
   return groupOf(pid) === group && identifyProcess(pid) !== undefined;
 }
 
-/** Reads a process's group id from /proc/PID/stat (see proc(5)); `undefined` if the process has exited. */
-function groupOf(pid: number): number | undefined {
-  try {
-    return Number(/\) \S \d+ (\d+) [^)]*$/.exec(readFileSync(`/proc/${pid}/stat`, "latin1"))?.[1]);
-  } catch {
-    return undefined;
-  }
+/** A process's group id; NaN if the process has exited, or the system has no /proc. */
+function groupOf(pid: number): number {
+  return Number(statFieldsOf(pid)[2]);
 }

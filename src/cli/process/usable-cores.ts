@@ -2,8 +2,9 @@
 // of its cgroup (container). Node.js 20 ignores the quota.
 
 import { availableParallelism } from "node:os";
+import { readSystemFile } from "../../io/os/system-files.ts";
 import { cpuQuota } from "../../server/resources/cpu-quota.ts";
-import { type ReadText, readSystemFile } from "../../server/resources/memory-limits.ts";
+import type { ReadText } from "../../server/resources/memory-limits.ts";
 
 /** Returns the number of usable cores, at least 1. A fractional CPU quota is rounded down. */
 export function usableCores(read: ReadText = readSystemFile, visible = availableParallelism()): number {

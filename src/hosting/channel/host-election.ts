@@ -18,6 +18,7 @@ import { existsSync, readdirSync, readlinkSync, rmSync, symlinkSync } from "node
 import { connect, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { ignoreError } from "../../io/network/ignore-socket-error.ts";
+import { unlessMissing } from "../../io/os/system-files.ts";
 
 /** The errors of a connection to a socket whose process has ended. */
 const DEAD = ["ECONNREFUSED", "ECONNRESET", "ENOENT"];
@@ -92,9 +93,5 @@ function removeClaim(folder: string, claim: number): void {
 }
 
 function targetOf(link: string): string | undefined {
-  try {
-    return readlinkSync(link);
-  } catch {
-    return undefined;
-  }
+  return unlessMissing(() => readlinkSync(link));
 }

@@ -2,7 +2,7 @@
 // hangs cannot tell, and because a PID from a message must not decide who gets a signal.
 
 import { readdirSync, readlinkSync } from "node:fs";
-import { readSystemFile } from "../../server/resources/memory-limits.ts";
+import { processIds, readSystemFile, unlessMissing } from "../../io/os/system-files.ts";
 
 /** How the title of a host's background process begins. */
 export const HOST_TITLE = "ringhold cache of";
@@ -28,22 +28,13 @@ export function findListener(socketName: string): HostProcess | undefined {
 
 /** Lists the background processes of all applications; none where /proc cannot be read. */
 export function backgroundHosts(): { readonly pid: number; readonly application: string }[] {
-  try {
-    return readdirSync("/proc").flatMap((name) => {
-      const [title = ""] = readSystemFile(`/proc/${name}/cmdline`).split("\0");
-      return title.startsWith(HOST_TITLE)
-        ? { pid: Number(name), application: title.slice(HOST_TITLE.length + 1) }
-        : [];
-    });
-  } catch {
-    return [];
-  }
+  return processIds().flatMap((pid) => {
+    const [title = ""] = readSystemFile(`/proc/${pid}/cmdline`).split("\0");
+    return title.startsWith(HOST_TITLE) ? { pid, application: title.slice(HOST_TITLE.length + 1) } : [];
+  });
 }
 
 function hasOpen(pid: number, file: string): boolean {
-  try {
-    return readdirSync(`/proc/${pid}/fd`).some((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === file);
-  } catch {
-    return false;
-  }
+  const isFile = (fd: string): boolean => readlinkSync(`/proc/${pid}/fd/${fd}`) === file;
+  return unlessMissing(() => readdirSync(`/proc/${pid}/fd`).some(isFile)) ?? false;
 }

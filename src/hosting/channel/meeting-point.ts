@@ -13,6 +13,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { ignoreError } from "../../io/network/ignore-socket-error.ts";
+import { unlessMissing } from "../../io/os/system-files.ts";
 import { HostChannel } from "./host-channel.ts";
 import { type Claim, claimantOf, connectToHost, maybeClaim, maybeConnect } from "./host-election.ts";
 import type { HostPlan } from "./host-messages.ts";
@@ -114,11 +115,7 @@ export class MeetingPoint {
 
   /** The secret that a local cache's host has published; `undefined` if there is none. */
   readSecret(): string | undefined {
-    try {
-      return readFileSync(this.secretFile, "utf8");
-    } catch {
-      return undefined;
-    }
+    return unlessMissing(() => readFileSync(this.secretFile, "utf8"));
   }
 
   publishSecret(secret: string): void {

@@ -1,6 +1,6 @@
 // Who a process is, and with which other processes it ends. Only Linux tells more than the PID.
 
-import { readSystemFile } from "../../server/resources/memory-limits.ts";
+import { readSystemFile } from "../../io/os/system-files.ts";
 import { namespaceOf } from "./shared-temp-folder.ts";
 
 /** The kernel gives the first PID namespace a fixed number. */

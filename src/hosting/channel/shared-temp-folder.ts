@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync, readlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { unlessMissing } from "../../io/os/system-files.ts";
 import { absolutePath } from "./canonical-path.ts";
 
 /** The longest usable temp folder path. Unix socket paths inside it must fit macOS's limit of 103 bytes. */
@@ -41,9 +42,5 @@ export function rendezvousFolder(topic: string, system: Platform = process, base
 
 /** Identifies one of this process's Linux namespaces; "" if that is not possible. */
 export function namespaceOf(kind: "net" | "mnt" | "pid"): string {
-  try {
-    return readlinkSync(`/proc/self/ns/${kind}`);
-  } catch {
-    return "";
-  }
+  return unlessMissing(() => readlinkSync(`/proc/self/ns/${kind}`)) ?? "";
 }

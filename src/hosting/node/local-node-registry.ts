@@ -7,12 +7,8 @@
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import {
-  identifyProcess,
-  type ProcessIdentity,
-  processState,
-  unlessMissing,
-} from "../../io/os/os-process.ts";
+import { identifyProcess, type ProcessIdentity, processState } from "../../io/os/os-process.ts";
+import { unlessMissing } from "../../io/os/system-files.ts";
 import { rendezvousFolder } from "../channel/shared-temp-folder.ts";
 
 interface Sibling extends ProcessIdentity {

@@ -2,8 +2,8 @@
 // and start time, and is signalled only while both still match. A process that serves requests uses the
 // asynchronous functions: outside Linux, the others block while `ps` or PowerShell runs.
 
-import { readFileSync } from "node:fs";
 import { type ProcessInfo, type ProcessState, processReader, THIS_SYSTEM } from "./process-info.ts";
+import { numberOf, readSystemFile, unlessMissing } from "./system-files.ts";
 
 const reader = processReader(THIS_SYSTEM);
 
@@ -51,29 +51,11 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
 
 /** Signals a process whose identity the caller has just checked. Returns whether it was signalled. */
 export function sendSignal(pid: number, signal: NodeJS.Signals): boolean {
-  try {
-    process.kill(pid, signal);
-    return true;
-  } catch {
-    // The process exited between the check and the signal.
-    return false;
-  }
+  // The process may have exited between the check and the signal.
+  return unlessMissing(() => process.kill(pid, signal)) ?? false;
 }
 
 /** Resident memory of a process in bytes; 0 when it is gone, and where there is no /proc. */
 export function residentBytesOf(pid: number): number {
-  try {
-    return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1] ?? 0) * 1024;
-  } catch {
-    return 0;
-  }
-}
-
-/** Returns `undefined` if `read` throws: a file or process may be gone, or another user's. */
-export function unlessMissing<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
+  return numberOf(readSystemFile(`/proc/${pid}/status`), "VmRSS");
 }

@@ -1,10 +1,11 @@
 // Reads the state and start time of a process: from /proc on Linux, from PowerShell on Windows, and from `ps`
 // elsewhere. The operating system is a parameter, so that each path can be tested on any of them.
 
+import type { ExecFileSyncOptions } from "node:child_process";
 import { type ExecFileOptionsWithStringEncoding, execFile, execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { monotonicMs } from "../time/clock.ts";
+import { statFieldsOf, unlessMissing } from "./system-files.ts";
 
 /** On Windows, a PID that was alive this recently is taken to be the same process. Callers poll faster. */
 const SAME_PROCESS_MS = 5_000;
@@ -73,17 +74,12 @@ function lookupOn(system: OperatingSystem): (pid: number) => Lookup {
   return system.platform === "win32" ? windowsLookup(system) : (pid) => psLookup(pid, system);
 }
 
-/** Parses /proc/PID/stat (proc(5)), counting fields from the last ")": the name may contain anything. */
 function readLinuxInfo(pid: number): ProcessInfo | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    // A zombie main thread with other threads left counts as running: the process still has its sockets.
-    const isEnding = fields[0] === "Z" && Number(fields[17]) > 1;
-    return { startTime: fields[19] ?? "", state: isEnding ? "running" : stateOfLetter(fields[0] ?? "") };
-  } catch {
-    return undefined;
-  }
+  const fields = statFieldsOf(pid);
+  if (fields[0] === undefined) return undefined;
+  // A zombie main thread with other threads left counts as running: the process still has its sockets.
+  const isEnding = fields[0] === "Z" && Number(fields[17]) > 1;
+  return { startTime: fields[19] ?? "", state: isEnding ? "running" : stateOfLetter(fields[0]) };
 }
 
 function psLookup(pid: number, system: OperatingSystem): Lookup {
@@ -129,14 +125,11 @@ function stateOfLetter(letter: string): ProcessState {
 }
 
 function run({ program, args, variables }: Command): string {
-  try {
-    return execFileSync(program, args, {
-      ...runOptions(variables),
-      stdio: ["ignore", "pipe", "ignore"],
-    }).trim();
-  } catch {
-    return "";
-  }
+  const options = {
+    ...runOptions(variables),
+    stdio: ["ignore", "pipe", "ignore"],
+  } satisfies ExecFileSyncOptions;
+  return unlessMissing(() => execFileSync(program, args, options).trim()) ?? "";
 }
 
 async function runAsync({ program, args, variables }: Command): Promise<string> {

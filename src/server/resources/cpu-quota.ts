@@ -4,7 +4,8 @@
 // used it up, all of them are paused (throttled) until the period ends. Node.js 20 ignores the quota.
 
 import type { CpuStatus } from "../../core/status.ts";
-import { foldersUpTo, numberOf, type ReadText, readSystemFile } from "./memory-limits.ts";
+import { numberOf, readSystemFile } from "../../io/os/system-files.ts";
+import { foldersUpTo, type ReadText } from "./memory-limits.ts";
 
 export interface CpuQuota {
   /** The CPU time that the cgroup may use, in cores. */

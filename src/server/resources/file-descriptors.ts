@@ -1,7 +1,7 @@
 // Caps connections by the file descriptor limit. A node without free descriptors can neither dial its peers
 // nor read its certificates, so some are reserved.
 
-import { readSystemFile } from "./memory-limits.ts";
+import { readSystemFile } from "../../io/os/system-files.ts";
 
 /** File descriptors reserved for Node itself (about 20), files, and outgoing links. */
 const RESERVED = 48;

@@ -3,8 +3,8 @@
 // Waiting for an allocation to fail is not safe: a full container OOM-kills the process, and at an rlimit
 // Node's own next allocation crashes it.
 
-import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { numberOf, readSystemFile } from "../../io/os/system-files.ts";
 
 /** A memory limit and the current usage that counts against it. */
 export interface MemoryLimit {
@@ -98,19 +98,4 @@ function machineLimits(read: ReadText): readonly MemoryLimit[] {
 function limitIn(text = ""): number | undefined {
   const bytes = Number.parseInt(text, 10);
   return bytes < BYTES_MAX ? bytes : undefined;
-}
-
-/** Reads a named field from a cgroup file (`anon 4096`), or in bytes from a /proc file (`VmData:  4 kB`). */
-export function numberOf(text: string, name: string): number {
-  const [, number = 0, unit] = new RegExp(`^${name}:?\\s+(\\d+)( kB)?$`, "m").exec(text) ?? [];
-  return Number(number) * (unit === undefined ? 1 : 1024);
-}
-
-/** Reads a file of /proc or /sys; "" if it cannot be read. */
-export function readSystemFile(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
 }

@@ -7,6 +7,7 @@
 
 import { type Stats, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
+import { unlessMissing } from "../../io/os/system-files.ts";
 import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 
 /** Poll interval. A change is reported after one to two intervals. */
@@ -64,11 +65,7 @@ async function describeFiles(files: readonly string[]): Promise<string> {
 }
 
 function describeNow(file: string): string {
-  try {
-    return describe(statSync(file));
-  } catch {
-    return NO_FILE;
-  }
+  return unlessMissing(() => describe(statSync(file))) ?? NO_FILE;
 }
 
 const NO_FILE = "none";
