@@ -2,7 +2,7 @@
 // client is an ordinary one with the node as its seed. It connects through a socket, so it fails over like
 // any other client when the node is down.
 
-import { CacheError } from "./base/errors.ts";
+import { optionError } from "./base/errors.ts";
 import { Cache } from "./client/cache.ts";
 import type { CacheOptions } from "./client/calls/options.ts";
 import { ClientDriver } from "./client/driver/client-driver.ts";
@@ -79,11 +79,10 @@ async function checkWorkerHasSeeds(options: NodeOptions): Promise<void> {
   if (!(await import("node:cluster")).default.isWorker) return;
   const { listen, join, bootstrap } = options;
   if (!String(listen).endsWith(":0") || join?.length || bootstrap) return;
-  throw new CacheError(
-    "ERR_INVALID_OPTION",
+  throw optionError(
+    "join",
     "This worker's node has no seeds, so other workers would not share its cache or its locks: " +
       "use createCache() or set join, or set bootstrap: true if this is intended",
-    { details: { option: "join" } },
   );
 }
 

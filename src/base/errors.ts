@@ -82,8 +82,11 @@ export function cacheErrorWithoutStack(
 
 /** Creates the error for an invalid option. Not for secrets: the message shows the received value. */
 export function invalidOption(option: string, expected: string, received: unknown): CacheError {
-  const message = `Option ${option} must be ${expected}, received ${show(received)}`;
-  return new CacheError("ERR_INVALID_OPTION", message, { details: { option } });
+  return optionError(option, `Option ${option} must be ${expected}, received ${show(received)}`); }
+
+/** Creates ERR_INVALID_OPTION with a message of its own. Its details name the option. */
+export function optionError(option: string, message: string, details?: ErrorDetails): CacheError {
+  return new CacheError("ERR_INVALID_OPTION", message, { details: { option, ...details } });
 }
 
 /** Returns the value. @throws {CacheError} ERR_INVALID_OPTION unless it is an integer in the range */

@@ -1,6 +1,7 @@
 // The error for a `memory` option that is too small for entries that already exist and may not be evicted.
 
-import { CacheError } from "../base/errors.ts";
+import type { CacheError } from "../base/errors.ts";
+import { optionError } from "../base/errors.ts";
 import { formatBytes } from "../base/text/units.ts";
 import { PINNED_SHARE_MAX, type Store } from "../core/store/store.ts";
 
@@ -25,9 +26,8 @@ export function memoryShortageError(
   source: string,
 ): CacheError {
   const neededMiB = Math.ceil((MARGIN * unevictableBytes) / PINNED_SHARE_MAX / 2 ** 20);
-  return new CacheError(
-    "ERR_INVALID_OPTION",
+  return optionError(
+    "memory",
     `Option memory (${formatBytes(memoryBytes)}) is too small for ${source}, which has ${formatBytes(unevictableBytes)} of locks and pinned entries: set it to at least ${neededMiB}mb`,
-    { details: { option: "memory" } },
   );
 }

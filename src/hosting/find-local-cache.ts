@@ -1,6 +1,6 @@
 // Finds an application's local caches without attaching, so that it neither starts one nor keeps it alive.
 
-import { CacheError } from "../base/errors.ts";
+import { optionError } from "../base/errors.ts";
 import { unlessMissing } from "../io/os/system-files.ts";
 import { applicationOf } from "./channel/application-identity.ts";
 import { environmentOf, topicsOf } from "./channel/environments.ts";
@@ -41,7 +41,7 @@ export async function checkOnlyCache(application: string): Promise<void> {
   );
   if (running.filter(Boolean).length <= 1) return;
   const message = `${application} has local caches for several environments: set NODE_ENV to choose one`;
-  throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "NODE_ENV" } });
+  throw optionError("NODE_ENV", message);
 }
 
 /** Resolves to `undefined` if no node answers in time. */

@@ -1,6 +1,7 @@
 // The settings of `createCache`: merges its options with the RINGHOLD_* environment variables that the
 // `ringhold` command also reads. An option wins over a variable, and an empty variable counts as unset.
 
+import { optionError } from "../base/errors.ts";
 import { CacheError, invalidOption } from "../base/errors.ts";
 import { defined, isRecord } from "../base/is-record.ts";
 import { NODE_OPTIONS, optionsWhere, variableOf } from "../base/node-option-table.ts";
@@ -77,7 +78,7 @@ export function resolveSettings(options: CreateCacheOptions, environment: NodeJS
   if (!isRecord(node as unknown)) throw invalidOption("node", "an object", node);
   const reserved = RESERVED.find((name) => name in defined(node));
   if (reserved !== undefined)
-    throw conflict(`node.${reserved}`, `Option node.${reserved} is not allowed: ${INSTEAD}`);
+    throw optionError(`node.${reserved}`, `Option node.${reserved} is not allowed: ${INSTEAD}`);
   checkNotForNode(defined(given));
   const variable: Variables = (name) => environment[`RINGHOLD_${name}`] || undefined;
   const [url, join] = [variable("URL"), variable("JOIN")];
@@ -86,7 +87,7 @@ export function resolveSettings(options: CreateCacheOptions, environment: NodeJS
     ...defined({ cluster: variable("CLUSTER"), zone: variable("ZONE") }),
     ...defined(given),
   };
-  if (url !== undefined && join !== undefined) throw conflict("join", BOTH_SET);
+  if (url !== undefined && join !== undefined) throw optionError("join", BOTH_SET);
   if (url !== undefined)
     return { kind: "remote", url, client: { ...clientCredentials(url, client, variable), ...client } };
 
@@ -94,9 +95,9 @@ export function resolveSettings(options: CreateCacheOptions, environment: NodeJS
   const common = { ...nodeVariables(variable, node), ...defined(node), cluster: client.cluster };
   const isInProcess = inProcess ?? isSwitchedOn("RINGHOLD_IN_PROCESS", environment);
   if (join === undefined) return { kind: "local", client: anonymous, node: common, isInProcess };
-  if (user !== undefined) throw conflict("user", "Option user needs RINGHOLD_URL: a node has full access");
+  if (user !== undefined) throw optionError("user", "Option user needs RINGHOLD_URL: a node has full access");
   if (tls && common.tls === undefined)
-    throw conflict("tls", "Option tls is for RINGHOLD_URL: give the node its certificates in node.tls");
+    throw optionError("tls", "Option tls is for RINGHOLD_URL: give the node its certificates in node.tls");
   return {
     kind: "embedded",
     client: anonymous,
@@ -116,7 +117,7 @@ function checkNotForNode(given: CacheOptions): void {
   const advice = isReserved(name)
     ? INSTEAD
     : `did you mean node.${name}, as in createCache({ node: { ${name} } })?`;
-  throw conflict(name, `Unknown option ${name}: ${advice}`);
+  throw optionError(name, `Unknown option ${name}: ${advice}`);
 }
 
 /** Returns a remark for each duration in effect that the environment probably meant as seconds. */
@@ -174,7 +175,7 @@ function clientSecret(variable: Variables): CacheOptions["secret"] {
   const file = variable("SECRET_FILE");
   if (file === undefined) return secretsInVariable(variable("SECRET"));
   const read = () => secretLines(readTextFile("secretFile", file));
-  if (read().length === 0) throw conflict("secretFile", `RINGHOLD_SECRET_FILE ${file} ${NO_SECRET}`);
+  if (read().length === 0) throw optionError("secretFile", `RINGHOLD_SECRET_FILE ${file} ${NO_SECRET}`);
   return read;
 }
 
@@ -184,6 +185,3 @@ function clientTls(variable: Variables): TlsOptions | undefined {
   return texts.length === 0 ? undefined : Object.fromEntries(texts);
 }
 
-function conflict(option: string, message: string): CacheError {
-  return new CacheError("ERR_INVALID_OPTION", message, { details: { option } });
-}

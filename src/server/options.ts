@@ -2,6 +2,7 @@
 // in combination. An unknown name is an error, because silently ignoring a mistyped safety option is worse
 // than not starting. The secret is held in a `Secret` object, so that no log, status or error can show it.
 
+import { optionError } from "../base/errors.ts";
 import { types } from "node:util";
 import {
   type Address,
@@ -373,11 +374,8 @@ function checkPairs(input: NodeOptions, options: ResolvedNodeOptions, seeds: rea
 /** Without a secret, a node may listen only on loopback. */
 function demandLoopback(option: "listen" | "redis", address: Address): void {
   if (isLoopbackHost(address.host)) return;
-  throw new CacheError(
-    "ERR_INVALID_OPTION",
-    `Refusing to listen on ${formatAddress(address)} without a secret, because anyone who can reach it could read and ` +
+  throw optionError(option, `Refusing to listen on ${formatAddress(address)} without a secret, because anyone who can reach it could read and ` +
       "change the cache: set one with --secret-file or RINGHOLD_SECRET (option secret), or listen on 127.0.0.1",
-    { details: { option } },
   );
 }
 
@@ -396,7 +394,7 @@ function checkNames(prefix: string, input: object, known: readonly string[]): vo
     const nearest = nearestName(name, known);
     const hint =
       nearest === undefined ? `known are ${known.join(", ")}` : `did you mean ${prefix}${nearest}?`;
-    throw new CacheError("ERR_INVALID_OPTION", `Unknown option ${option}: ${hint}`, { details: { option } });
+    throw optionError(option, `Unknown option ${option}: ${hint}`);
   }
 }
 

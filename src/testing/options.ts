@@ -1,5 +1,6 @@
 // The options of `startCluster`, and their conversion to the flags of the node processes.
 
+import { optionError } from "../base/errors.ts";
 import { CacheError, invalidOption } from "../base/errors.ts";
 import { isRecord } from "../base/is-record.ts";
 import { argumentsOf, optionsWhere } from "../base/node-option-table.ts";
@@ -89,6 +90,5 @@ function checkNames(group: string, given: object, known: readonly string[]): voi
   if (!isRecord(given)) throw invalidOption(group, "an object", given);
   const option = Object.keys(given).find((name) => !known.includes(name));
   if (option === undefined) return;
-  const message = `Unknown option ${option}: in startCluster, ${group} may have ${known.join(", ")}`;
-  throw new CacheError("ERR_INVALID_OPTION", message, { details: { option } });
+  throw optionError(option, `Unknown option ${option}: in startCluster, ${group} may have ${known.join(", ")}`);
 }

@@ -1,12 +1,9 @@
 // Options that were written for another store must not be ignored: the program relies on their effect.
 
-import { CacheError } from "../../base/errors.ts";
+import { optionError } from "../../base/errors.ts";
 
 /** @throws {CacheError} ERR_INVALID_OPTION when one of `others`, the unknown options, has a value */
 export function refuseOptions(adapter: string, others: object): void {
   const [option] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
-  if (option !== undefined)
-    throw new CacheError("ERR_INVALID_OPTION", `${adapter} has no option ${option}: remove it`, {
-      details: { option },
-    });
+  if (option !== undefined) throw optionError(option, `${adapter} has no option ${option}: remove it`);
 }

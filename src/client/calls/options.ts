@@ -1,6 +1,7 @@
 // Client options: the cluster's address and the client's behaviour. `resolveClientOptions` is the only place
 // with defaults and validation.
 
+import { optionError } from "../../base/errors.ts";
 import { types } from "node:util";
 import { SEEDS_MAX } from "../../base/connection/address.ts";
 import { type ClusterUrl, parseClusterUrl } from "../../base/connection/cluster-url.ts";
@@ -291,8 +292,7 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
   }
   const { cert, key } = value as TlsOptions;
   if ((cert === undefined) !== (key === undefined)) {
-    const message = "Options tls.cert and tls.key go together: give both or none";
-    throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "tls" } });
+    throw optionError("tls", "Options tls.cert and tls.key go together: give both or none");
   }
   return value as TlsOptions;
 }
@@ -323,6 +323,5 @@ function oneOf<T extends string>(name: string, value: unknown, allowed: readonly
 }
 
 function unknownOption(name: string): CacheError {
-  const details = { option: name.slice(0, 100) };
-  return new CacheError("ERR_INVALID_OPTION", unknownOptionText(name, OPTION_NAMES), { details });
+  return optionError(name.slice(0, 100), unknownOptionText(name, OPTION_NAMES));
 }

@@ -1,6 +1,7 @@
 // The local cache: one node on loopback that all processes of an application share. It lives in a background
 // process, so that its keys survive a restart of the application.
 
+import { optionError } from "../../base/errors.ts";
 import { join } from "node:path";
 import { CacheError } from "../../base/errors.ts";
 import { type CacheOptions, resolveClientOptions } from "../../client/calls/options.ts";
@@ -49,22 +50,19 @@ export async function openLocalBackend({
       return sharedBackend(host, client);
     await host.leave();
     if (problem === "taken")
-      throw refusal(
+      throw optionError("cluster",
         `The application runs in ${ENVIRONMENTS_MAX} other environments: give this NODE_ENV its own RINGHOLD_CLUSTER`,
       );
     throw problem instanceof Error ? problem : new Error("another program has its socket");
   } catch (error) {
     if (error instanceof CacheError) throw error;
     const text = `Other processes cannot share this cache or its locks (${(error as Error).message}): ${ADVICE}`;
-    if (!isInProcess) throw refusal(`${text}, or RINGHOLD_IN_PROCESS=1 for a cache in each process`);
+    if (!isInProcess) throw optionError("cluster",`${text}, or RINGHOLD_IN_PROCESS=1 for a cache in each process`);
     warn(text);
     return openPrivateBackend(client, node);
   }
 }
 
-function refusal(message: string): CacheError {
-  return new CacheError("ERR_INVALID_OPTION", message, { details: { option: "cluster" } });
-}
 
 function sharedBackend(host: HostAttachment, client: CacheOptions): Backend {
   return {

@@ -1,7 +1,7 @@
 // Refuses a local cache on a platform that runs several instances, each of which would have its own keys and
 // could hold the same lock. Test runners and builds of Next.js run there too, as one instance.
 
-import { CacheError } from "../../base/errors.ts";
+import { optionError } from "../../base/errors.ts";
 import { hasTestRunner, type ProcessFacts } from "../channel/environments.ts";
 import { isSwitchedOn } from "../settings.ts";
 
@@ -34,10 +34,9 @@ export function checkPlatform(facts: ProcessFacts): void {
   if (hasTestRunner(facts) || env.NEXT_PHASE === "phase-production-build") return;
   // Vercel's tools also set its variables on a developer's machine.
   if (env.VERCEL_ENV === "development") return;
-  throw new CacheError(
-    "ERR_INVALID_OPTION",
+  throw optionError(
+    "RINGHOLD_LOCAL",
     `Cannot use a local cache on ${platform}, where instances would share no keys and could all hold the same ` +
       "lock: set RINGHOLD_URL to use a cluster, RINGHOLD_JOIN to form one, or RINGHOLD_LOCAL=1 for a cache in each instance, as in a build, a test or an emulator",
-    { details: { option: "RINGHOLD_LOCAL" } },
   );
 }

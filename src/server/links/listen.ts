@@ -3,7 +3,7 @@
 import cluster from "node:cluster";
 import { isIP, type Server, type Socket } from "node:net";
 import { type Address, formatAddress } from "../../base/connection/address.ts";
-import { CacheError } from "../../base/errors.ts";
+import { CacheError, optionError } from "../../base/errors.ts";
 import { ignoreError } from "../../io/network/ignore-socket-error.ts";
 import { localAddresses } from "../../io/network/local-addresses.ts";
 import { isWildcardHost } from "../options.ts";
@@ -96,9 +96,8 @@ export function advertisedAddress(bound: Address, option: Address | undefined): 
   // Prefer the IP version of the bound address, but take any: a socket bound to `::` also accepts IPv4.
   const host = (external.find((address) => address.family === family) ?? external[0])?.address;
   if (host !== undefined) return { host, port: bound.port };
-  throw new CacheError(
-    "ERR_INVALID_OPTION",
+  throw optionError(
+    "advertise",
     `Cannot choose an address to advertise for ${formatAddress(bound)}: this machine has loopback addresses only; set --advertise HOST:PORT`,
-    { details: { option: "advertise" } },
   );
 }

@@ -3,7 +3,8 @@
 // a client, which changes nothing in that cluster.
 
 import { familyOf } from "../../base/connection/cluster-id.ts";
-import { CacheError } from "../../base/errors.ts";
+import type { CacheError } from "../../base/errors.ts";
+import { optionError } from "../../base/errors.ts";
 import type { Topology } from "../../core/messages/replies.ts";
 import type { SnapshotHead } from "../../disk/snapshot-metadata.ts";
 import { clientIdentity } from "../../io/links/link.ts";
@@ -48,8 +49,10 @@ export async function isWriterRunning(head: SnapshotHead, credentials: Secrets):
 export function movedFolderError(path: string, { node, members }: SnapshotHead): CacheError {
   const seeds = members.flatMap(({ id, address }) => (id === node ? [] : [address])).slice(0, 3);
   const advice = `set join to ${seeds.join(",")} to return to it, or bootstrap to try a backup apart from it`;
-  const message = `Option data: ${path} belongs to ${node}, whose cluster runs without it: ${advice}`;
-  return new CacheError("ERR_INVALID_OPTION", message, { details: { option: "join" } });
+  return optionError(
+    "join",
+    `Option data: ${path} belongs to ${node}, whose cluster runs without it: ${advice}`,
+  );
 }
 
 /** `undefined` if another cluster has the address now. */

@@ -2,7 +2,7 @@
 // change. An invalid file is logged once, and the previous credentials stay in force.
 
 import { equalGrants, equalLists, type Grants } from "../../base/connection/acl-grants.ts";
-import { CacheError } from "../../base/errors.ts";
+import { CacheError, optionError } from "../../base/errors.ts";
 import type { Access } from "../../io/links/link.ts";
 import {
   fingerprint,
@@ -184,7 +184,7 @@ export class Credentials {
     const expiry = firstExpiry(tls);
     if (expiry !== undefined && expiry.expiresAt < readNow().wallMs) {
       const message = `Option tls: the certificate ${expiry.subject} expired at ${new Date(expiry.expiresAt).toISOString()}`;
-      throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "tls" } });
+      throw optionError("tls", message);
     }
     this.#tls = tls;
     this.#expiry = expiry;

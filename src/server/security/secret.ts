@@ -4,6 +4,7 @@
 // it active, and stop accepting the old secret. In a secret file: append the new secret, move it to the top,
 // and delete the old secret.
 
+import { optionError } from "../../base/errors.ts";
 import { CacheError } from "../../base/errors.ts";
 import { redactFileName, SECRET_BYTES_MIN } from "../../base/text/redact.ts";
 import { readText, UNREADABLE } from "../../io/os/text-file.ts";
@@ -92,9 +93,7 @@ export function secretsInVariable(text: string | undefined): readonly string[] |
   if (text === undefined || text === "") return undefined;
   const secrets = /^[^\r\n]+$/.test(text.trim()) ? [text.trim()] : secretLines(text);
   if (secrets.length > 0) return secrets;
-  throw new CacheError("ERR_INVALID_OPTION", `RINGHOLD_SECRET ${NO_SECRET}`, {
-    details: { option: "secret" },
-  });
+  throw optionError("secret", `RINGHOLD_SECRET ${NO_SECRET}`);
 }
 
 /** Reads the file that an option names. @throws {CacheError} ERR_INVALID_OPTION when it is unreadable */
@@ -104,9 +103,7 @@ export function readTextFile(option: string, file: string): string {
   } catch (error) {
     const reason = (error as NodeJS.ErrnoException).code ?? "unknown reason";
     const name = redactFileName(file);
-    throw new CacheError("ERR_INVALID_OPTION", `Option ${option} ${name} cannot be read (${reason})`, {
-      details: { option, file: name, systemCode: reason },
-    });
+    throw optionError(option, `Option ${option} ${name} cannot be read (${reason})`, { file: name, systemCode: reason });
   }
 }
 
@@ -125,5 +122,5 @@ function secretOf(texts: readonly string[], must: string): Secret {
 }
 
 function invalidSecret(problem: string): CacheError {
-  return new CacheError("ERR_INVALID_OPTION", `Option secret ${problem}`, { details: { option: "secret" } });
+  return optionError("secret", `Option secret ${problem}`);
 }

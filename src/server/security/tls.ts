@@ -2,7 +2,7 @@
 // certificate is requested on every connection, but required only of nodes (`io/links/link-acceptor.ts`).
 
 import { createSecureContext, type SecureContextOptions, type TlsOptions } from "node:tls";
-import { CacheError } from "../../base/errors.ts";
+import { optionError } from "../../base/errors.ts";
 import { isPem, pemText } from "../../io/security/pem.ts";
 import { requireChannelBinding } from "../../io/security/tls-channel-binding.ts";
 import { readTextFile } from "./secret.ts";
@@ -57,10 +57,10 @@ export function withHiddenKey({ cert, ca, key }: NodeTls): NodeTls {
 function readPemFile(option: string, file: string): string {
   const text = readTextFile(option, file);
   if (isPem(text)) return text;
-  throw new CacheError(
-    "ERR_INVALID_OPTION",
+  throw optionError(
+    option,
     `Option ${option} ${file} cannot be used: it is not in PEM, the text form (openssl x509 -inform der -in FILE -out FILE.pem converts the binary one)`,
-    { details: { option, file } },
+    { file },
   );
 }
 
@@ -73,8 +73,6 @@ export function checkTls(tls: NodeTls): NodeTls {
   } catch (error) {
     // OpenSSL's error messages never quote the key, so they are safe to show.
     const reason = error instanceof Error ? error.message : "unknown reason";
-    throw new CacheError("ERR_INVALID_OPTION", `Option tls: the certificates cannot be used (${reason})`, {
-      details: { option: "tls" },
-    });
+    throw optionError("tls", `Option tls: the certificates cannot be used (${reason})`);
   }
 }

@@ -16,7 +16,7 @@ import {
   PREFIX_BYTES_MAX,
   PREFIXES_MAX,
 } from "../../base/connection/acl-grants.ts";
-import { CacheError } from "../../base/errors.ts";
+import { optionError } from "../../base/errors.ts";
 import { UNREADABLE } from "../../io/os/text-file.ts";
 import {
   deriveUserKey,
@@ -46,9 +46,7 @@ export function readUsersFile(file: string): Users {
     return parseUsers(text);
   } catch (error) {
     if (!(error instanceof BadUsers)) throw error;
-    throw new CacheError("ERR_INVALID_OPTION", `Option usersFile ${file}: ${error.message}`, {
-      details: { option: "usersFile", file },
-    });
+    throw optionError("usersFile", `Option usersFile ${file}: ${error.message}`, { file });
   }
 }
 
