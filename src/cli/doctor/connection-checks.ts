@@ -1,7 +1,7 @@
 // The `ringhold doctor` check for nodes that refuse connections at a limit, or soon will. Pure.
 
 import { CONNECTION_LIMITS, type ConnectionLimit } from "../../io/flow-control/connection-limits.ts";
-import type { Finding } from "./finding.ts";
+import { type Finding, risk, wrong } from "./finding.ts";
 
 /** From this share of a limit, a deploy that briefly runs old and new instances can reach it. */
 const USAGE_HIGH = 0.9;
@@ -24,9 +24,9 @@ export function checkConnections(
     const [reason, cure = ""] = CONNECTION_LIMITS[limit].split(": ");
     const refusedBefore = before?.find((each) => each.limit === limit)?.refusedTotal ?? refusedTotal;
     if (usage >= 1 || refusedTotal > refusedBefore)
-      return [{ degree: "wrong", what: `${id} refuses new clients: ${reason}`, cure }];
+      return [wrong(`${id} refuses new clients: ${reason}`, cure)];
     if (usage < USAGE_HIGH) return [];
     const name = limit === "address" ? "connection limit for one address" : "connection limit";
-    return [{ degree: "risk", what: `${id} uses ${Math.floor(100 * usage)} % of its ${name}`, cure }];
+    return [risk(`${id} uses ${Math.floor(100 * usage)} % of its ${name}`, cure)];
   });
 }

@@ -2,7 +2,7 @@
 
 import { hostOf, isLoopbackHost } from "../../base/connection/address.ts";
 import type { NodeStatus } from "../../core/status.ts";
-import type { Finding } from "./finding.ts";
+import { type Finding, risk } from "./finding.ts";
 
 const CURE = "upgrade every node and client to 0.12.0 or later; until then, use a network that you trust";
 
@@ -11,10 +11,8 @@ export function checkEncryption(status: NodeStatus, usesTls: boolean): readonly 
   if (secrets === undefined || usesTls || plainPeers?.length === 0) return [];
   if (plainPeers !== undefined) {
     const what = `the links of ${id} to the previous release are not encrypted: ${plainPeers.join(", ")}`;
-    return [{ degree: "risk", what, cure: CURE }];
+    return [risk(what, CURE)];
   }
   if (isLoopbackHost(hostOf(address))) return [];
-  return [
-    { degree: "risk", what: `${id} runs the previous release, so its links are not encrypted`, cure: CURE },
-  ];
+  return [risk(`${id} runs the previous release, so its links are not encrypted`, CURE)];
 }

@@ -9,3 +9,11 @@ export interface Finding {
   /** The `ringhold` commands that fix the problem, without connection flags. */
   readonly commands?: readonly string[];
 }
+
+export function wrong(what: string, cure: string): Finding {
+  return { degree: "wrong", what, cure };
+}
+
+export function risk(what: string, cure: string, commands?: readonly string[]): Finding {
+  return { degree: "risk", what, cure, ...(commands && { commands }) };
+}

@@ -4,7 +4,7 @@ import { describeKey } from "../../base/keys/redis-key-encoding.ts";
 import { countOf } from "../../base/text/text-table.ts";
 import { formatBytes } from "../../base/text/units.ts";
 import type { NodeStatus } from "../../core/status.ts";
-import type { Finding } from "./finding.ts";
+import { type Finding, risk } from "./finding.ts";
 
 /** A collection is reported if its size times its writes per second is at least this many bytes. */
 const BYTES_PER_SECOND_MIN = 1024 * 1024;
@@ -34,7 +34,7 @@ export function checkCollections(
       const what = `${name} has ${formatBytes(bytes)} and is rewritten ${countOf(Math.ceil(rate), "time")} a second`;
       const cure =
         "split it over several keys, or write no other key in the same MULTI or script: that rewrites all of it";
-      findings.set(key, { degree: "risk", what, cure });
+      findings.set(key, risk(what, cure));
     }
   }
   return [...findings.values(), ...checkDecoding(before, now, ms)];
@@ -46,12 +46,6 @@ function checkDecoding(...[before, now, ms]: Parameters<typeof checkCollections>
     const rate = (1_000 * (total - (before.get(id)?.store.displacedCollectionBytesTotal ?? total))) / ms;
     if (ms <= 0 || rate < DECODED_BYTES_PER_SECOND_MIN) return [];
     const what = `${id} decodes ${formatBytes(rate)} of collections a second, because those in use exceed an eighth of its memory`;
-    return [
-      {
-        degree: "risk",
-        what,
-        cure: "raise --memory, add nodes, or split large collections over several keys",
-      },
-    ];
+    return [risk(what, "raise --memory, add nodes, or split large collections over several keys")];
   });
 }

@@ -10,7 +10,7 @@ import { Ring, ringParameters } from "../../core/ring/ring.ts";
 import { weighZones } from "../../core/shared/zone-placement-rule.ts";
 import { ringMemberOf } from "../../core/status.ts";
 import { fitWeights, type SizedMember } from "../planning/fit-weights.ts";
-import type { Finding } from "./finding.ts";
+import { type Finding, risk } from "./finding.ts";
 
 /** A ring that can use less of its memory is reported. A hundred equal nodes in three zones reach 84 %. */
 const MEMORY_SHARE_MIN = 0.8;
@@ -36,12 +36,12 @@ function checkSeparation(ring: Ring, members: readonly LayoutMember[]): readonly
     const what = `the zones' weights are uneven (${weights}), so separation was given up for balance: some keys have several copies in one zone, and can be lost with it`;
     const cure =
       nodesToAdd(members, ring.copies) ?? "bring back any missing node: the nodes then group the small zones";
-    return [{ degree: "risk", what, cure }];
+    return [risk(what, cure)];
   }
   const { zone, weight: count } = weighZones(members.map((member) => ({ ...member, weight: 1 })))[0]!;
   if (2 * count <= members.length) return [];
   const what = `${zone} has ${count} of the ${members.length} nodes: if it fails, the majority is lost and all writes stop`;
-  return [{ degree: "risk", what, cure: `run more than ${count} nodes in the other zones together` }];
+  return [risk(what, `run more than ${count} nodes in the other zones together`)];
 }
 
 function checkBalance(ring: Ring, members: readonly SizedMember[], hashes: Hashes): readonly Finding[] {
@@ -55,17 +55,11 @@ function checkBalance(ring: Ring, members: readonly SizedMember[], hashes: Hashe
   if (fitted !== undefined) {
     const cure = `${more}, or set these weights for a capacity of ${formatBytes(fitted.capacityBytes)}`;
     const commands = fitted.changed.map((each) => `ringhold member set ${each.id} --weight ${each.weight}`);
-    return [{ degree: "risk", what, cure, commands }];
+    return [risk(what, cure, commands)];
   }
   const added = ring.zoneRule === "distinct" ? nodesToAdd(members, ring.copies) : undefined;
-  if (added === undefined) return [{ degree: "risk", what, cure: more }];
-  return [
-    {
-      degree: "risk",
-      what: `${what}; balance was given up for the separation of zones`,
-      cure: `${added}, or ${more}`,
-    },
-  ];
+  if (added === undefined) return [risk(what, more)];
+  return [risk(`${what}; balance was given up for the separation of zones`, `${added}, or ${more}`)];
 }
 
 /** Says which nodes to add so that no zone outweighs one copy of the keys; `undefined` if none does. */

@@ -4,7 +4,7 @@
 import { isMachineZone, machineZoneOf } from "../../core/ring/fault-domains.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { namesOf } from "../count-unreachable-members.ts";
-import type { Finding } from "./finding.ts";
+import { type Finding, risk } from "./finding.ts";
 
 /** Warns if the failure of one node, machine or zone would interrupt writes or lose all copies of a key. */
 export function checkPlacement(
@@ -20,7 +20,7 @@ export function checkPlacement(
 function checkTwoCopies(copies: number, nodes: number): readonly Finding[] {
   if (copies !== 2) return [];
   const what = `every key has 2 copies, and a write needs both: if one of the ${nodes} nodes crashes, no data is lost, but writes, locks and quorum reads of its keys fail until it returns or is dropped`;
-  return [{ degree: "risk", what, cure: "run at least three nodes, with --replicas 3" }];
+  return [risk(what, "run at least three nodes, with --replicas 3")];
 }
 
 /** Warns if nodes on one machine are not in the same zone: that machine could hold all replicas of a key. */
@@ -39,7 +39,7 @@ function checkMachines(ring: readonly MemberStatus[], copies: number): readonly 
   const commands = ring
     .filter((member) => member.zone !== machineOf(member))
     .map((member) => `ringhold member set ${member.id} --zone ${machineOf(member)}`);
-  return [{ degree: "risk", what, cure, commands }];
+  return [risk(what, cure, commands)];
 }
 
 function checkZones(ring: readonly MemberStatus[], copies: number): readonly Finding[] {
@@ -47,7 +47,7 @@ function checkZones(ring: readonly MemberStatus[], copies: number): readonly Fin
   if (zones.has("") && zones.size > 1) {
     const without = ring.filter(({ zone }) => zone === "");
     const what = `${namesOf(without)} ${without.length === 1 ? "has" : "have"} no zone, but other nodes do`;
-    return [{ degree: "risk", what, cure: "give every node a --zone, or none" }];
+    return [risk(what, "give every node a --zone, or none")];
   }
   if (zones.has("") || zones.size >= copies) return [];
   const [at, domain] = [...zones].every(isMachineZone) ? ["on", "machine"] : ["in", "zone"];
@@ -58,7 +58,7 @@ function checkZones(ring: readonly MemberStatus[], copies: number): readonly Fin
       : `${copies} copies ${at} ${zones.size} ${domain}s: one ${domain} holds most copies of some keys, so writes to those keys stop if it fails`;
   const isGrouped = ring.some(({ placementZone }) => placementZone !== undefined);
   const note = isGrouped ? `; the ${domain}s are so uneven that separation was given up for balance` : "";
-  return [{ degree: "risk", what: what + note, cure }];
+  return [risk(what + note, cure)];
 }
 
 function machineOf({ address }: MemberStatus): string {
