@@ -1,5 +1,6 @@
 // The one error class of the public API. Callers match on `code`, never on the message.
 
+import { isMemberId, type MemberId } from "./ids.ts";
 import { shareAcrossCopies } from "./shared-class.ts";
 import { redact } from "./text/redact.ts";
 
@@ -38,7 +39,7 @@ export type ErrorDetails = Readonly<Record<string, unknown>>;
 export interface CacheErrorOptions {
   readonly details?: ErrorDetails;
   readonly cause?: unknown;
-  readonly applied?: Applied;
+  readonly applied?: Applied | undefined;
 }
 
 /**
@@ -82,17 +83,42 @@ export function cacheErrorWithoutStack(
 
 /** Creates the error for an invalid option. Not for secrets: the message shows the received value. */
 export function invalidOption(option: string, expected: string, received: unknown): CacheError {
-  return optionError(option, `Option ${option} must be ${expected}, received ${show(received)}`); }
+  return optionError(option, `Option ${option} must be ${expected}, received ${show(received)}`);
+}
 
 /** Creates ERR_INVALID_OPTION with a message of its own. Its details name the option. */
 export function optionError(option: string, message: string, details?: ErrorDetails): CacheError {
   return new CacheError("ERR_INVALID_OPTION", message, { details: { option, ...details } });
 }
 
+/** Creates ERR_INVALID_ARGUMENT, for a call that has changed nothing. Its details name the argument. */
+export function argumentError(argument: string, message: string, details?: ErrorDetails): CacheError {
+  return new CacheError("ERR_INVALID_ARGUMENT", message, {
+    details: { argument, ...details },
+    applied: "no",
+  });
+}
+
 /** Returns the value. @throws {CacheError} ERR_INVALID_OPTION unless it is an integer in the range */
 export function checkInteger(name: string, value: number, min: number, max: number): number {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
   throw invalidOption(name, `an integer from ${min} to ${max}`, value);
+}
+
+export function checkBoolean(name: string, value: unknown): boolean {
+  if (typeof value === "boolean") return value;
+  throw invalidOption(name, "true or false", value);
+}
+
+export function checkOneOf<T extends string>(name: string, value: unknown, allowed: readonly T[]): T {
+  if (allowed.includes(value as T)) return value as T;
+  throw invalidOption(name, `one of ${allowed.join(", ")}`, value);
+}
+
+/** Checks the name of a node, cluster, user or zone. */
+export function checkName(option: string, value: unknown): MemberId {
+  if (typeof value === "string" && isMemberId(value)) return value;
+  throw invalidOption(option, "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
 }
 
 /** Formats a value for a message: short and on one line. Never throws. */

@@ -1,8 +1,8 @@
 // The options of a node's core, with their defaults. `resolveNodeCoreOptions` is the only place that checks
 // them.
 
-import { checkInteger, invalidOption } from "../base/errors.ts";
-import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
+import { checkInteger, checkName, checkOneOf, invalidOption } from "../base/errors.ts";
+import { isZone, type MemberId } from "../base/ids.ts";
 import { interned } from "../base/text/string-interning.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messages/values.ts";
 import { REPLICA_TIMEOUT_MS } from "./shared/failover-timing.ts";
@@ -164,12 +164,9 @@ export interface NodeCoreInput
  * @throws {CacheError} ERR_INVALID_OPTION naming the field and the value received
  */
 export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
-  if (!isMemberId(input.id)) {
-    throw invalidOption("name", "1 to 64 characters of A-Z a-z 0-9 . _ -", input.id);
-  }
   const valueBytesMax = input.valueBytesMax ?? 8 * 1024 * 1024;
   const options: NodeCoreOptions = {
-    id: interned(input.id),
+    id: interned(checkName("name", input.id)),
     address: input.address,
     zone: input.zone ?? "",
     machineZone: input.machineZone ?? "",
@@ -199,9 +196,7 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
   if (!isZone(options.zone)) {
     throw invalidOption("zone", "at most 64 characters of A-Z a-z 0-9 . _ -", options.zone);
   }
-  if (!/^[A-Za-z0-9._-]{1,64}$/.test(options.clusterName)) {
-    throw invalidOption("cluster", "1 to 64 characters of A-Z a-z 0-9 . _ -", options.clusterName);
-  }
+  checkName("cluster", options.clusterName);
   for (const [name, value] of [options.membership, options.replication].flatMap(Object.entries)) {
     checkInteger(name, value, 1, Number.MAX_SAFE_INTEGER);
   }
@@ -217,8 +212,4 @@ function resolveMembership(input: Partial<MembershipOptions>): MembershipOptions
   const { deadGraceMs = MEMBERSHIP_DEFAULTS.deadGraceMs } = input;
   const leaseMs = Math.min(MEMBERSHIP_DEFAULTS.leaseMs, Math.ceil(deadGraceMs / 2));
   return Object.freeze({ ...MEMBERSHIP_DEFAULTS, leaseMs, ...input });
-}
-
-function checkOneOf(name: string, value: string, allowed: readonly string[]): void {
-  if (!allowed.includes(value)) throw invalidOption(name, `one of ${allowed.join(", ")}`, value);
 }

@@ -1,8 +1,7 @@
 // The settings of `createCache`: merges its options with the RINGHOLD_* environment variables that the
 // `ringhold` command also reads. An option wins over a variable, and an empty variable counts as unset.
 
-import { optionError } from "../base/errors.ts";
-import { CacheError, invalidOption } from "../base/errors.ts";
+import { checkBoolean, invalidOption, optionError } from "../base/errors.ts";
 import { defined, isRecord } from "../base/is-record.ts";
 import { NODE_OPTIONS, optionsWhere, variableOf } from "../base/node-option-table.ts";
 import { parseDurationSetting } from "../base/text/units.ts";
@@ -73,8 +72,7 @@ export function resolveSettings(options: CreateCacheOptions, environment: NodeJS
   if (!isRecord(options as unknown))
     throw invalidOption("options", "an object (a cluster's URL goes in RINGHOLD_URL)", received);
   const { node = {}, inProcess, shared, ...given } = options;
-  for (const [name, value = false] of Object.entries({ inProcess, shared }))
-    if (typeof value !== "boolean") throw invalidOption(name, "true or false", value);
+  for (const [name, value = false] of Object.entries({ inProcess, shared })) checkBoolean(name, value);
   if (!isRecord(node as unknown)) throw invalidOption("node", "an object", node);
   const reserved = RESERVED.find((name) => name in defined(node));
   if (reserved !== undefined)
@@ -184,4 +182,3 @@ function clientTls(variable: Variables): TlsOptions | undefined {
   const texts = Object.entries(files).map(([name, file]) => [name, readTextFile(`tls.${name}`, `${file}`)]);
   return texts.length === 0 ? undefined : Object.fromEntries(texts);
 }
-

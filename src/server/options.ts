@@ -2,7 +2,6 @@
 // in combination. An unknown name is an error, because silently ignoring a mistyped safety option is worse
 // than not starting. The secret is held in a `Secret` object, so that no log, status or error can show it.
 
-import { optionError } from "../base/errors.ts";
 import { types } from "node:util";
 import {
   type Address,
@@ -13,7 +12,7 @@ import {
   SEEDS_MAX,
 } from "../base/connection/address.ts";
 import { parseJoinUrl } from "../base/connection/cluster-url.ts";
-import { CacheError, checkInteger, invalidOption } from "../base/errors.ts";
+import { checkBoolean, checkInteger, checkOneOf, invalidOption, optionError } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
 import { isRecord } from "../base/is-record.ts";
 import { NODE_OPTIONS } from "../base/node-option-table.ts";
@@ -262,7 +261,7 @@ export interface ResolvedNodeOptions {
  */
 export function resolveNodeOptions(
   input: NodeOptions,
-  defaultName: (listen: Address, advertise: Address | undefined) => string,
+  defaultName: (listen: Address, advertise: Address | undefined) => string = () => "unnamed",
 ): ResolvedNodeOptions {
   if (!isRecord(input as unknown)) throw invalidOption("options", "an object", input);
   checkNames("", input, Object.keys(NODE_OPTIONS satisfies Record<keyof NodeOptions, object>));
@@ -275,7 +274,7 @@ export function resolveNodeOptions(
   const valueBytesFallback = Math.min(VALUE_BYTES_DEFAULT, Math.floor(memoryBytes / 4));
   const valueBytesMax = bytes("valueBytesMax", input.valueBytesMax ?? valueBytesFallback, 1, VALUE_BYTES_MAX);
   const seeds = resolveSeeds(input.join ?? []);
-  const bootstrap = checkType("bootstrap", input.bootstrap ?? seeds.length === 0, "boolean", "true or false");
+  const bootstrap = checkBoolean("bootstrap", input.bootstrap ?? seeds.length === 0);
   const connectionsMax = checkInteger("connectionsMax", input.connectionsMax ?? 10_000, 16, 65_536);
   const perAddress = input.connectionsPerAddressMax ?? Math.ceil(connectionsMax / 2);
   // Validate the state machine's options now, with a placeholder address: the port is not bound yet.
@@ -310,9 +309,9 @@ export function resolveNodeOptions(
     read: core.defaultRead,
     cluster: core.clusterName,
     redis: input.redis === undefined ? undefined : redisAddress(input.redis),
-    redisCluster: checkType("redisCluster", input.redisCluster ?? false, "boolean", "true or false"),
-    redisRedirects: checkType("redisRedirects", input.redisRedirects ?? false, "boolean", "true or false"),
-    redisUnordered: checkType("redisUnordered", input.redisUnordered ?? false, "boolean", "true or false"),
+    redisCluster: checkBoolean("redisCluster", input.redisCluster ?? false),
+    redisRedirects: checkBoolean("redisRedirects", input.redisRedirects ?? false),
+    redisUnordered: checkBoolean("redisUnordered", input.redisUnordered ?? false),
     eviction: resolveEviction(input.eviction ?? "all"),
     secret: resolveSecret(input.secret),
     secretFile: file("secretFile", input.secretFile),
@@ -321,14 +320,14 @@ export function resolveNodeOptions(
     valueBytesMax: core.valueBytesMax,
     data: file("data", input.data),
     snapshotEveryMs: duration("snapshotEvery", input.snapshotEvery ?? SNAPSHOT_EVERY_MS_DEFAULT),
-    leaveOnStop: checkType("leaveOnStop", input.leaveOnStop ?? false, "boolean", "true or false"),
+    leaveOnStop: checkBoolean("leaveOnStop", input.leaveOnStop ?? false),
     stopTimeoutMs: duration("stopTimeout", input.stopTimeout ?? STOP_TIMEOUT_MS_DEFAULT),
     recover: core.recover,
     probationMs: duration("probation", input.probation ?? (isSingleName(seeds) ? PROBATION_MS_DEFAULT : 0)),
     readyTimeoutMs: duration("readyTimeout", input.readyTimeout ?? READY_TIMEOUT_MS_DEFAULT),
     connectionsMax,
     connectionsPerAddressMax: checkInteger("connectionsPerAddressMax", perAddress, 1, connectionsMax),
-    logLevel: resolveLogLevel(input.logLevel ?? "silent"),
+    logLevel: checkOneOf("logLevel", input.logLevel ?? "silent", LOG_LEVELS),
     logger: resolveLogger(input.logger),
     onEvent:
       input.onEvent === undefined
@@ -374,7 +373,9 @@ function checkPairs(input: NodeOptions, options: ResolvedNodeOptions, seeds: rea
 /** Without a secret, a node may listen only on loopback. */
 function demandLoopback(option: "listen" | "redis", address: Address): void {
   if (isLoopbackHost(address.host)) return;
-  throw optionError(option, `Refusing to listen on ${formatAddress(address)} without a secret, because anyone who can reach it could read and ` +
+  throw optionError(
+    option,
+    `Refusing to listen on ${formatAddress(address)} without a secret, because anyone who can reach it could read and ` +
       "change the cache: set one with --secret-file or RINGHOLD_SECRET (option secret), or listen on 127.0.0.1",
   );
 }
@@ -398,7 +399,7 @@ function checkNames(prefix: string, input: object, known: readonly string[]): vo
   }
 }
 
-function checkType<T>(name: string, value: T, type: "string" | "boolean" | "function", expected: string): T {
+function checkType<T>(name: string, value: T, type: "string" | "function", expected: string): T {
   if (typeof value !== type) throw invalidOption(name, expected, value);
   return value;
 }
@@ -508,11 +509,6 @@ export function storeOptionsOf({ memoryBytes, eviction, redis }: ResolvedNodeOpt
 function resolveEviction(value: EvictionPolicy): EvictionPolicy {
   if (!EVICTION_POLICIES.includes(value))
     throw invalidOption("eviction", EVICTION_POLICIES.join(" or "), value);
-  return value;
-}
-
-function resolveLogLevel(value: LogLevel): LogLevel {
-  if (!LOG_LEVELS.includes(value)) throw invalidOption("logLevel", `one of ${LOG_LEVELS.join(", ")}`, value);
   return value;
 }
 

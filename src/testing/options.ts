@@ -1,7 +1,6 @@
 // The options of `startCluster`, and their conversion to the flags of the node processes.
 
-import { optionError } from "../base/errors.ts";
-import { CacheError, invalidOption } from "../base/errors.ts";
+import { checkBoolean, checkInteger, invalidOption, optionError } from "../base/errors.ts";
 import { isRecord } from "../base/is-record.ts";
 import { argumentsOf, optionsWhere } from "../base/node-option-table.ts";
 import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
@@ -71,11 +70,10 @@ export interface ClusterPlan {
 export function resolveClusterPlan(options: TestClusterOptions): ClusterPlan {
   checkNames("options", options, ["nodes", "zones", "node", "redis", "relays"]);
   const { nodes = 3, zones, node = {}, redis = false, relays = true } = options;
-  for (const [name, count] of Object.entries({ nodes, zones }))
-    if (count !== undefined && !(Number.isInteger(count) && count >= 1 && count <= NODES_MAX))
-      throw invalidOption(name, `an integer from 1 to ${NODES_MAX}`, count);
-  if (typeof redis !== "boolean") throw invalidOption("redis", "true or false", redis);
-  if (typeof relays !== "boolean") throw invalidOption("relays", "true or false", relays);
+  checkInteger("nodes", nodes, 1, NODES_MAX);
+  if (zones !== undefined) checkInteger("zones", zones, 1, NODES_MAX);
+  checkBoolean("redis", redis);
+  checkBoolean("relays", relays);
   checkNames("node", node, [...FLAG_OPTIONS, ...REDIS_OPTIONS, "data", "secret"]);
   if (Array.isArray(node.secret)) throw invalidOption("node.secret", "one secret", "a list");
   const resolved = resolveNodeOptions({ ...node, redis: "127.0.0.1:0" }, () => "node-1");
@@ -90,5 +88,8 @@ function checkNames(group: string, given: object, known: readonly string[]): voi
   if (!isRecord(given)) throw invalidOption(group, "an object", given);
   const option = Object.keys(given).find((name) => !known.includes(name));
   if (option === undefined) return;
-  throw optionError(option, `Unknown option ${option}: in startCluster, ${group} may have ${known.join(", ")}`);
+  throw optionError(
+    option,
+    `Unknown option ${option}: in startCluster, ${group} may have ${known.join(", ")}`,
+  );
 }

@@ -1,7 +1,7 @@
 // Option types and argument validation. Arguments are checked before anything is sent, so a call with a bad
 // argument changes nothing. Each error names the argument, the expected value and the received one.
 
-import { CacheError, describeObject } from "../../base/errors.ts";
+import { argumentError, CacheError, describeObject } from "../../base/errors.ts";
 import { isRecord } from "../../base/is-record.ts";
 import { databaseOf, isReservedKey } from "../../base/keys/redis-key-encoding.ts";
 import { nearestName } from "../../base/text/did-you-mean.ts";
@@ -364,22 +364,16 @@ export function mapItems<T, R>(name: string, items: readonly T[], map: (item: T,
 }
 
 export function invalidArgument(argument: string, expected: string, received: unknown): CacheError {
-  return new CacheError(
-    "ERR_INVALID_ARGUMENT",
-    `Argument ${argument} must be ${expected}, received ${show(received)}`,
-    { details: { argument }, applied: "no" },
-  );
+  return argumentError(argument, `Argument ${argument} must be ${expected}, received ${show(received)}`);
 }
 
 /** As {@link invalidArgument}, without what was received: a key may be a secret, such as a session ID. */
 export function invalidKey(expected: string, argument = "key"): CacheError {
-  const options = { details: { argument }, applied: "no" } as const;
-  return new CacheError("ERR_INVALID_ARGUMENT", `Argument ${argument} must be ${expected}`, options);
+  return argumentError(argument, `Argument ${argument} must be ${expected}`);
 }
 
 function unknownOption(name: string, names: readonly string[]): CacheError {
-  const details = { argument: name.slice(0, 100) };
-  return new CacheError("ERR_INVALID_ARGUMENT", unknownOptionText(name, names), { details, applied: "no" });
+  return argumentError(name.slice(0, 100), unknownOptionText(name, names));
 }
 
 /** The error message for an unknown option: suggests the nearest known name, or lists all of them. */

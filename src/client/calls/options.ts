@@ -1,11 +1,17 @@
 // Client options: the cluster's address and the client's behaviour. `resolveClientOptions` is the only place
 // with defaults and validation.
 
-import { optionError } from "../../base/errors.ts";
 import { types } from "node:util";
 import { SEEDS_MAX } from "../../base/connection/address.ts";
 import { type ClusterUrl, parseClusterUrl } from "../../base/connection/cluster-url.ts";
-import { CacheError, invalidOption } from "../../base/errors.ts";
+import {
+  CacheError,
+  checkBoolean,
+  checkName,
+  checkOneOf,
+  invalidOption,
+  optionError,
+} from "../../base/errors.ts";
 import { defined, isRecord } from "../../base/is-record.ts";
 import { shortenName } from "../../base/text/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../../base/text/units.ts";
@@ -161,13 +167,15 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     throw invalidOption("options", "an object", typeof options === "string" ? "a string" : options);
   if ("seeds" in options) throw invalidOption("seeds", "part of the first argument", options.seeds);
   const given = defined({ ...(isRecord(target) ? target : { seeds: target }), ...defined(options) });
-  for (const name of Object.keys(given)) if (!OPTION_NAMES.includes(name)) throw unknownOption(name);
+  for (const name of Object.keys(given))
+    if (!OPTION_NAMES.includes(name))
+      throw optionError(name.slice(0, 100), unknownOptionText(name, OPTION_NAMES));
   const { seeds, isTls, login } = resolveSeeds(given.seeds);
   if (login !== undefined && (given.user !== undefined || given.secret !== undefined)) {
     throw invalidOption("seeds", "without user and secret if either option is set", given.seeds);
   }
   const givenUser = login?.user || given.user;
-  const user = givenUser === undefined ? "" : identifier("user", givenUser);
+  const user = givenUser === undefined ? "" : checkName("user", givenUser);
   const secrets = resolveSecret(login?.secret ?? given.secret);
   if (user !== "" && secrets === NO_SECRETS) throw invalidOption("secret", "given with user", undefined);
   const timeoutMs = milliseconds("timeout", given.timeout ?? CALL_TIMEOUT_MS);
@@ -182,15 +190,15 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     secrets,
     user,
     tls,
-    write: oneOf("write", given.write, WRITE_MODES),
-    read: oneOf("read", given.read, READ_MODES),
-    readFrom: oneOf("readFrom", given.readFrom, READ_FROM) ?? "first",
+    write: given.write === undefined ? undefined : checkOneOf("write", given.write, WRITE_MODES),
+    read: given.read === undefined ? undefined : checkOneOf("read", given.read, READ_MODES),
+    readFrom: given.readFrom === undefined ? "first" : checkOneOf("readFrom", given.readFrom, READ_FROM),
     zone: given.zone === undefined ? "" : zoneName(given.zone),
-    cluster: identifier("cluster", given.cluster ?? "ringhold"),
-    isUnref: boolean("unref", given.unref ?? false),
-    isLazy: boolean("lazy", given.lazy ?? false),
-    decode: boolean("buffers", given.buffers ?? false) ? decodeWithBuffers : decodeValue,
-    useRecords: boolean("records", given.records ?? false),
+    cluster: checkName("cluster", given.cluster ?? "ringhold"),
+    isUnref: checkBoolean("unref", given.unref ?? false),
+    isLazy: checkBoolean("lazy", given.lazy ?? false),
+    decode: checkBoolean("buffers", given.buffers ?? false) ? decodeWithBuffers : decodeValue,
+    useRecords: checkBoolean("records", given.records ?? false),
     keep: resolveDefaults(given),
     near: resolveNear(given.near),
     waitUntil: resolveWaitUntil(given.waitUntil),
@@ -299,29 +307,10 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
 
 /** Validates a zone name. Shortens a long name in the same way as nodes do, so that the names match. */
 function zoneName(value: unknown): string {
-  return identifier("zone", typeof value === "string" ? shortenName(value) : value);
-}
-
-function identifier(name: string, value: unknown): string {
-  if (typeof value === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(value)) return value;
-  throw invalidOption(name, "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
+  return checkName("zone", typeof value === "string" ? shortenName(value) : value);
 }
 
 function milliseconds(name: string, value: unknown): number {
   if (typeof value === "number" && value >= 1 && value <= TIMER_MS_MAX) return value;
   throw invalidOption(name, `milliseconds from 1 to ${TIMER_MS_MAX}`, value);
-}
-
-function boolean(name: string, value: unknown): boolean {
-  if (typeof value === "boolean") return value;
-  throw invalidOption(name, "true or false", value);
-}
-
-function oneOf<T extends string>(name: string, value: unknown, allowed: readonly T[]): T | undefined {
-  if (value === undefined || allowed.includes(value as T)) return value as T | undefined;
-  throw invalidOption(name, `one of ${allowed.join(", ")}`, value);
-}
-
-function unknownOption(name: string): CacheError {
-  return optionError(name.slice(0, 100), unknownOptionText(name, OPTION_NAMES));
 }

@@ -13,10 +13,8 @@ import { RETRY_AFTER_MS } from "../../core/shared/failover-timing.ts";
  * missing if a node rejected a forwarded request.
  */
 export function withRetryAfter(error: CacheError): CacheError {
-  const { code, message, details, cause, applied } = error;
-  if (code !== "ERR_OVERLOADED" || details.retryAfterMs !== undefined) return error;
-  const more = { details: { ...details, retryAfterMs: RETRY_AFTER_MS }, cause };
-  return cacheErrorWithoutStack(code, message, applied === undefined ? more : { ...more, applied });
+  if (error.code !== "ERR_OVERLOADED" || error.details.retryAfterMs !== undefined) return error;
+  return amended(error, { details: { retryAfterMs: RETRY_AFTER_MS } });
 }
 
 /**
@@ -25,12 +23,11 @@ export function withRetryAfter(error: CacheError): CacheError {
  */
 export function amended(
   error: CacheError,
-  changes: Pick<CacheErrorOptions, "details"> & { message?: string; applied?: Applied | undefined },
+  changes: Pick<CacheErrorOptions, "details" | "applied"> & { message?: string },
 ): CacheError {
   const { message = error.message, applied = error.applied } = changes;
   const { code, cause } = error;
-  const details = { ...error.details, ...changes.details };
-  const options = applied === undefined ? { details, cause } : { details, cause, applied };
+  const options = { details: { ...error.details, ...changes.details }, cause, applied };
   return code === "ERR_OVERLOADED"
     ? cacheErrorWithoutStack(code, message, options)
     : new CacheError(code, message, options);
@@ -40,7 +37,7 @@ export function amended(
 export function withApplied(error: CacheError, applied: Applied | undefined): CacheError {
   if (error.applied === applied) return error;
   const { code, message, details, cause } = error;
-  return cacheErrorWithoutStack(code, message, { details, cause, ...(applied && { applied }) });
+  return cacheErrorWithoutStack(code, message, { details, cause, applied });
 }
 
 /** Rethrows the error of a request that precedes a write: nothing was written. */
@@ -53,5 +50,5 @@ export function closedError(applied?: Applied): CacheError {
   const message =
     "The cache is closed. If it came from createCache(), another module may have closed it, because calls " +
     "with the same options share one object: a module that closes its cache should pass { shared: false }";
-  return new CacheError("ERR_CLOSED", message, applied === undefined ? {} : { applied });
+  return new CacheError("ERR_CLOSED", message, { applied });
 }

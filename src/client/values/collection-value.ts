@@ -1,7 +1,7 @@
 // Represents a whole collection as one value. `get` returns a `CollectionValue` for a key that
 // holds a collection, and `set` accepts one. So code that copies or exports keys needs no special case.
 
-import { CacheError } from "../../base/errors.ts";
+import { argumentError, CacheError } from "../../base/errors.ts";
 import { shareAcrossCopies } from "../../base/shared-class.ts";
 import { Collection } from "../../core/collections/collection.ts";
 import {
@@ -112,6 +112,5 @@ export function checkScore(score: unknown): number {
 }
 
 function invalid(argument: string, expected: string): CacheError {
-  const options = { details: { argument }, applied: "no" } as const;
-  return new CacheError("ERR_INVALID_ARGUMENT", `Argument ${argument} must be ${expected}`, options);
+  return argumentError(argument, `Argument ${argument} must be ${expected}`);
 }

@@ -4,7 +4,7 @@
 // value take gigabytes to encode.
 
 import { types } from "node:util";
-import { CacheError } from "../../base/errors.ts";
+import { argumentError, CacheError } from "../../base/errors.ts";
 import { codeUnitAt } from "../../base/text/code-units.ts";
 import { formatBytes } from "../../base/text/units.ts";
 import { partsOfError } from "./error-codec.ts";
@@ -300,10 +300,7 @@ function isOpaque(value: object): boolean {
 
 function invalid(frames: readonly Frame[], problem: string): CacheError {
   const place = frames.map(placeIn).join("");
-  return new CacheError("ERR_INVALID_ARGUMENT", `Value cannot be stored: value${place} is ${problem}`, {
-    details: { argument: "value", path: place },
-    applied: "no",
-  });
+  return argumentError("value", `Value cannot be stored: value${place} is ${problem}`, { path: place });
 }
 
 /** Formats one segment of the error's path: the index or property that the frame visited last. */

@@ -6,7 +6,7 @@
 // valid, the general codec (`full-msgpack-codec.ts`) handles the whole value instead, and reports any error.
 
 import { types } from "node:util";
-import { CacheError } from "../../base/errors.ts";
+import { argumentError } from "../../base/errors.ts";
 import {
   collectionBytesBound,
   collectionKindOf,
@@ -82,10 +82,9 @@ function encode(value: unknown, bytesMax: number, useRecords: boolean): EncodedV
     return { format: VALUE_FORMAT.number, bytes: bytesOf(String(value)) };
   }
   if (value === undefined) {
-    throw new CacheError(
-      "ERR_INVALID_ARGUMENT",
+    throw argumentError(
+      "value",
       "Value must not be undefined, because get returns undefined for a miss (store null instead)",
-      { details: { argument: "value" }, applied: "no" },
     );
   }
   return { format: VALUE_FORMAT.msgpack, bytes: pack(value, bytesMax, useRecords) };

@@ -60,7 +60,7 @@ interface MemberPlan extends BackendPlan {
  */
 export async function openEmbeddedBackend(given: BackendPlan): Promise<Backend> {
   const node = { readyTimeout: READY_TIMEOUT_MS_DEFAULT, probation: PROBATION_MS_DEFAULT, ...given.node };
-  const resolved = resolveNodeOptions(node, () => "unnamed");
+  const resolved = resolveNodeOptions(node);
   const waitMs = given.waits ? Math.ceil(resolved.readyTimeoutMs) || FOREVER_MS : 0;
   const extensionsMax = given.waits && given.node.readyTimeout === undefined ? EXTENSIONS_MAX : 0;
   const plan = { ...given, node, resolved, waitMs, extensionsMax, places: await placesOf(node, resolved) };

@@ -17,7 +17,7 @@ const NO_LOG = { error() {}, warn() {}, info() {}, debug() {} };
  */
 export function credentialsOf(options: NodeOptions): Pick<Credentials, "secrets" | "tls"> {
   const credentials = new Credentials(
-    resolveNodeOptions(options, () => "unnamed"),
+    resolveNodeOptions(options),
     NO_LOG,
   );
   return {

@@ -28,7 +28,7 @@ export interface JoinPlan {
  * @throws {CacheError} ERR_INVALID_OPTION; ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses the node
  */
 export async function joinCluster(options: NodeOptions, plan: JoinPlan): Promise<RunningServer> {
-  const { cluster, seeds } = resolveNodeOptions(options, () => "unnamed");
+  const { cluster, seeds } = resolveNodeOptions(options);
   const siblings = new LocalNodeRegistry(cluster, seeds);
   const known = new Set([...siblings.addresses(), ...plan.formerPeers]);
   const extraSeeds = [...known].filter((address) => !seeds.includes(address));
