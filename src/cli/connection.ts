@@ -10,7 +10,6 @@ import type { ClientDriver } from "../client/driver/client-driver.ts";
 import type { Cache } from "../index.ts";
 import { readText } from "../io/os/text-file.ts";
 import { isPem, pemText } from "../io/security/pem.ts";
-import type { NodeCommandOptions } from "../local/admin-command.ts";
 import type { NodeHttpOptions } from "../local/node-http.ts";
 import { NO_SECRET, secretLines, secretsInVariable } from "../server/security/secret.ts";
 import { type CacheUse, chooseDefaultServer } from "./default-server.ts";
@@ -77,17 +76,9 @@ export function withConnectionOptions(command: Command, use: () => CacheUse = ()
 export function connectionArguments(command: Command): string[] {
   const { server, cluster, secretFile, user, tlsCa, tlsCert, tlsKey } = command.opts<ConnectionOptions>();
   const url = `${server.isTls ? "ringholds://" : ""}${server.seeds.join(",")}`;
-  const values: Readonly<Record<string, string | undefined>> = {
-    server: url,
-    cluster,
-    secretFile,
-    user,
-    tlsCa,
-    tlsCert,
-    tlsKey,
-  };
+  const values = new Map(Object.entries({ server: url, cluster, secretFile, user, tlsCa, tlsCert, tlsKey }));
   return command.options.flatMap((each) => {
-    const value = values[each.attributeName()];
+    const value = values.get(each.attributeName());
     const isGiven = value !== undefined && command.getOptionValueSource(each.attributeName()) === "cli";
     return isGiven ? [`--${each.name()}`, shellWord(value)] : [];
   });
@@ -112,13 +103,8 @@ export async function withCache(
   }
 }
 
-/** Returns the options for HTTP requests to nodes. */
+/** Returns the options for HTTP requests and admin commands to nodes. */
 export function httpOptions(options: ConnectionOptions): NodeHttpOptions {
-  return { timeoutMs: options.timeout, ...credentialsOf(options) };
-}
-
-/** Returns the options for admin commands to nodes. */
-export function commandOptions(options: ConnectionOptions): NodeCommandOptions {
   return { timeoutMs: options.timeout, ...credentialsOf(options) };
 }
 

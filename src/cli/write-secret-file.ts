@@ -7,11 +7,6 @@ import { dirname, join } from "node:path";
 import { renameFile } from "../local/rename-file.ts";
 import { UsageError } from "./errors.ts";
 
-/** Generates a secret: 256 random bits in hexadecimal. */
-export function newSecret(): string {
-  return randomBytes(32).toString("hex");
-}
-
 /**
  * Replaces the file atomically, keeping its mode and owner. A new file is readable by its owner only.
  * @throws {UsageError}

@@ -15,6 +15,14 @@ export const plainPaint: Paint = (_look, text) => text;
 /** Chooses a cell's style, which is applied after padding; `undefined` for none. */
 export type CellStyle = (row: number, column: number) => Parameters<Paint>[0] | undefined;
 
+/** Returns left-aligned columns for the labels, followed by right-aligned ones for the figures. */
+export function columnsOf(labels: readonly string[], figures: readonly string[] = []): Column[] {
+  return [
+    ...labels.map((title) => ({ title })),
+    ...figures.map((title): Column => ({ title, align: "right" })),
+  ];
+}
+
 /** Renders the title row, then one line per row, without trailing spaces. Missing cells are empty. */
 export function renderTable(
   columns: readonly Column[],

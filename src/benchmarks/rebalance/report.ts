@@ -1,6 +1,6 @@
 // Formats the results of the rebalance benchmark as text tables. Pure.
 
-import { type Column, formatCount, renderTable } from "../../base/text/text-table.ts";
+import { columnsOf, formatCount, renderTable } from "../../base/text/text-table.ts";
 import { formatBytes } from "../../base/text/units.ts";
 import { formatMs } from "../traffic/report.ts";
 import type { Phase, SubjectResult } from "./scenario.ts";
@@ -81,11 +81,4 @@ export function renderVerdicts(results: readonly SubjectResult[]): string[] {
 export function isClean({ phases, verdict, load }: SubjectResult): boolean {
   const isQuiet = phases.every(({ stats }) => stats.failed === 0 && stats.missed === 0);
   return isQuiet && verdict.lost === 0 && verdict.phantoms === 0 && load.skipped === 0;
-}
-
-function columnsOf(labels: readonly string[], figures: readonly string[]): Column[] {
-  return [
-    ...labels.map((title) => ({ title })),
-    ...figures.map((title) => ({ title, align: "right" as const })),
-  ];
 }

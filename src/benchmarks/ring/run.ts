@@ -2,7 +2,7 @@
 // Baseline: modulo hashing. Ideal: every node holds its share, and only the copies of that one node move.
 // The figures are computed with the cluster's own ring, and do not depend on the machine.
 
-import { type Column, countOf, formatPercent, renderTable } from "../../base/text/text-table.ts";
+import { columnsOf, countOf, formatPercent, renderTable } from "../../base/text/text-table.ts";
 import { RING_MEMBERS_MAX } from "../../core/ring/ring.ts";
 import { loadHashes } from "../../io/hashes.ts";
 import { maybeSaveChart } from "../svg.ts";
@@ -35,17 +35,8 @@ export async function runRing(settings: Settings): Promise<boolean> {
 }
 
 function render(results: readonly Figures[], replicas: number): string {
-  const titles = [
-    "nodes",
-    "fullest",
-    "join moves",
-    "at best",
-    "modulo",
-    "removal moves",
-    "at best",
-    "modulo",
-  ];
-  const columns: Column[] = titles.map((title) => ({ title, align: "right" }));
+  const changes = ["join moves", "removal moves"].flatMap((title) => [title, "at best", "modulo"]);
+  const columns = columnsOf([], ["nodes", "fullest", ...changes]);
   const rows = results.map(({ nodes, zones, fullest, join, removal, tolerates }) => [
     zones.length === 0 ? `${nodes}` : `${nodes} (${zones.join("+")})`,
     fullest.toFixed(2),

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { escapeControls } from "../../base/text/escape-controls.ts";
-import { renderTable } from "../../base/text/text-table.ts";
+import { columnsOf, renderTable } from "../../base/text/text-table.ts";
 import type { CopyState } from "../../core/read/key-state.ts";
 import { wallMs } from "../../io/time/clock.ts";
 import { type ConnectionOptions, httpOptions, withCache } from "../connection.ts";
@@ -39,10 +39,7 @@ function explain(given: string, options: NamespaceOptions): Promise<void> {
     const { id: _, ...newest } = copy;
     const reason = reasonOf(copy, wallMs());
     const tags = copy.tags === undefined ? [] : [escapeControls(`tags: ${copy.tags.join(", ")}`)];
-    const table = renderTable(
-      [{ title: "replica" }, { title: "version" }, { title: "state" }],
-      replicas.map(rowOf),
-    );
+    const table = renderTable(columnsOf(["replica", "version", "state"]), replicas.map(rowOf));
     printResult(
       options,
       { key, slot, ...newest, reason, replicas },

@@ -5,7 +5,7 @@ import { type Command, Option } from "commander";
 import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { waitFor } from "../../local/wait.ts";
-import { type ConnectionOptions, commandOptions, httpOptions } from "../connection.ts";
+import { type ConnectionOptions, httpOptions } from "../connection.ts";
 import { namesOf, ringCensus } from "../count-unreachable-members.ts";
 import { option, withOptions } from "../options.ts";
 import { type ClusterView, collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
@@ -103,11 +103,11 @@ async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Pr
   const { action, removed, via } = plan;
   if (action !== "recover") {
     for (const { id } of removed)
-      await sendCommand(via.address, { command: action, member: id, ...commandOptions(options) });
+      await sendCommand(via.address, { command: action, member: id, ...httpOptions(options) });
     return plan;
   }
   try {
-    await sendCommand(via.address, { command: action, ...commandOptions(options) });
+    await sendCommand(via.address, { command: action, ...httpOptions(options) });
     return plan;
   } catch (error) {
     if (!(error instanceof CommandRefusedError) || error.code !== "ERR_CONFLICT") throw error;

@@ -6,7 +6,7 @@ import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
 import { shortenName } from "../../base/text/shorten-name.ts";
 import { isInRing } from "../../core/messages/members.ts";
-import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
+import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { integer, option, withOptions } from "../options.ts";
 import { collectView } from "../output/fetch-cluster-status.ts";
@@ -52,7 +52,7 @@ async function setPlace(name: string, options: SetOptions): Promise<void> {
   if (options.dryRun) return printResult(options, plan, ...renderPlan(plan));
   for (const risk of risksOf(plan)) printNote(risk);
   const { sendCommand } = await import("../../local/admin-command.ts");
-  await sendCommand(member.address, { command: "place", zone, weight, ...commandOptions(options) });
+  await sendCommand(member.address, { command: "place", zone, weight, ...httpOptions(options) });
   const place = { weight: weight ?? member.weight, zone: zone ?? member.zone };
   const text = `${name} will have weight ${place.weight}${place.zone && ` in zone ${place.zone}`}: it takes effect after rebalancing (ringhold status --watch)`;
   printResult(options, { asked: name, ...place }, text);

@@ -11,13 +11,13 @@ import {
   PASSWORD_PURPOSES,
   type PasswordPurpose,
 } from "../../io/security/derived-passwords.ts";
-import { readSecretFile, secretLines } from "../../server/security/secret.ts";
+import { newSecret, readSecretFile, secretLines } from "../../server/security/secret.ts";
 import { readSecrets } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { option } from "../options.ts";
 import { printResult } from "../output/output.ts";
 import { namedCommand } from "../parse-command-signature.ts";
-import { newSecret, replaceFile } from "../write-secret-file.ts";
+import { replaceFile } from "../write-secret-file.ts";
 
 export function secretCommand(): Command {
   const command = new Command("secret").description("make a secret file, and change the secret in it");

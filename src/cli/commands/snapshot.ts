@@ -2,7 +2,7 @@
 
 import { Command } from "commander";
 import { isOut } from "../../core/membership/record-merge.ts";
-import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
+import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { EXIT } from "../errors.ts";
 import { collectView } from "../output/fetch-cluster-status.ts";
 import { printResult } from "../output/output.ts";
@@ -29,7 +29,7 @@ async function writeAll(options: ConnectionOptions): Promise<void> {
   );
   const answers = await Promise.all(
     members.map(async ({ id, address }) => {
-      const command = { ...commandOptions(options), command: "snapshot", answerMs: WRITE_MS_MAX } as const;
+      const command = { ...httpOptions(options), command: "snapshot", answerMs: WRITE_MS_MAX } as const;
       const error = await sendCommand(address, command).then(
         () => undefined,
         ({ message }: Error) => message,

@@ -7,14 +7,14 @@ import { Command, Option } from "commander";
 import { COMMAND_CLASSES, type CommandClass } from "../../base/connection/acl-grants.ts";
 import { SECRET_BYTES_MIN } from "../../base/text/redact.ts";
 import { readText } from "../../io/os/text-file.ts";
-import { secretLines, secretsInVariable } from "../../server/security/secret.ts";
+import { newSecret, secretLines, secretsInVariable } from "../../server/security/secret.ts";
 import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/security/users.ts";
 import { readFile, readSecrets } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { option, withOptions } from "../options.ts";
 import { printJson, printLine, printResult } from "../output/output.ts";
 import { namedCommand } from "../parse-command-signature.ts";
-import { newSecret, replaceFile } from "../write-secret-file.ts";
+import { replaceFile } from "../write-secret-file.ts";
 
 interface FileFlags {
   readonly usersFile?: string;

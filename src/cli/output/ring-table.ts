@@ -1,7 +1,7 @@
 // Renders the ring, and the plan for a ring change, as text tables. Pure.
 
 import { byName } from "../../base/text/name-order.ts";
-import { type Column, countOf, formatCount, formatPercent, renderTable } from "../../base/text/text-table.ts";
+import { columnsOf, countOf, formatCount, formatPercent, renderTable } from "../../base/text/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/text/units.ts";
 import { type Layout, lostCapacity, lostTolerance } from "../../core/ring/layout.ts";
 import { describeCapacity } from "../../core/ring/usable-capacity.ts";
@@ -23,7 +23,7 @@ export function renderPlan(plan: ChangePlan): string[] {
       ({ id, weight, zone }) => `${id} would have weight ${weight}${zone && ` in zone ${zone}`}`,
     ),
   ];
-  const columns = [{ title: "node" }, ...rightAligned("slots", "copies", "share", "held", "receives")];
+  const columns = columnsOf(["node"], ["slots", "copies", "share", "held", "receives"]);
   return [
     `${words.join(", ")}: ring ${plan.ringIdBefore} to ${plan.ringIdAfter}, ${countOf(plan.replicas, "copy")} of each key. Nothing was changed.`,
     "",
@@ -121,11 +121,10 @@ export interface RingReport extends Layout {
 
 /** Renders the current ring: its ID, a row per member, its imbalance and its layout. */
 export function renderRing(ring: RingReport): string[] {
-  const columns = [
-    { title: "node" },
-    { title: "zone" },
-    ...rightAligned("weight", "slots", "copies", "share", "ideal", "keys", "held"),
-  ];
+  const columns = columnsOf(
+    ["node", "zone"],
+    ["weight", "slots", "copies", "share", "ideal", "keys", "held"],
+  );
   const rows = byName(ring.members).map((member) => [
     member.id,
     member.zone === "" ? ABSENT : member.zone,
@@ -145,8 +144,4 @@ export function renderRing(ring: RingReport): string[] {
     placementZone === undefined ? [] : `zone "${zone}" counts as "${placementZone}" when copies are placed`,
   );
   return [name, "", ...renderTable(columns, rows), "", ...new Set(groups), layoutText(ring), imbalance];
-}
-
-function rightAligned(...titles: string[]): Column[] {
-  return titles.map((title) => ({ title, align: "right" }));
 }

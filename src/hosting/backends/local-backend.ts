@@ -1,17 +1,16 @@
 // The local cache: one node on loopback that all processes of an application share. It lives in a background
 // process, so that its keys survive a restart of the application.
 
-import { optionError } from "../../base/errors.ts";
 import { join } from "node:path";
-import { CacheError } from "../../base/errors.ts";
+import { CacheError, optionError } from "../../base/errors.ts";
 import { type CacheOptions, resolveClientOptions } from "../../client/calls/options.ts";
 import { dialLink } from "../../io/links/link-dial.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
+import { newSecret } from "../../server/security/secret.ts";
 import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "../backend.ts";
 import { applicationOf, packageOf } from "../channel/application-identity.ts";
 import { absolutePath } from "../channel/canonical-path.ts";
 import { ENVIRONMENTS_MAX, environmentOf } from "../channel/environments.ts";
-import { newSecret } from "../channel/host-keys.ts";
 import { checkOnlyCache } from "../find-local-cache.ts";
 import { ApplicationLog } from "../user/application-log.ts";
 import { stopWhenIdle } from "../user/exit-hooks.ts";
@@ -50,19 +49,20 @@ export async function openLocalBackend({
       return sharedBackend(host, client);
     await host.leave();
     if (problem === "taken")
-      throw optionError("cluster",
+      throw optionError(
+        "cluster",
         `The application runs in ${ENVIRONMENTS_MAX} other environments: give this NODE_ENV its own RINGHOLD_CLUSTER`,
       );
     throw problem instanceof Error ? problem : new Error("another program has its socket");
   } catch (error) {
     if (error instanceof CacheError) throw error;
     const text = `Other processes cannot share this cache or its locks (${(error as Error).message}): ${ADVICE}`;
-    if (!isInProcess) throw optionError("cluster",`${text}, or RINGHOLD_IN_PROCESS=1 for a cache in each process`);
+    if (!isInProcess)
+      throw optionError("cluster", `${text}, or RINGHOLD_IN_PROCESS=1 for a cache in each process`);
     warn(text);
     return openPrivateBackend(client, node);
   }
 }
-
 
 function sharedBackend(host: HostAttachment, client: CacheOptions): Backend {
   return {

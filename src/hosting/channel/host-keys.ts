@@ -1,8 +1,8 @@
 // The credentials with which processes outside a node authenticate to it and to its host.
 
-import { randomBytes } from "node:crypto";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { Credentials } from "../../server/security/credentials.ts";
+import { newSecret } from "../../server/security/secret.ts";
 import type { HostKeys } from "./host-handshake.ts";
 import type { HostPlan } from "./host-messages.ts";
 import type { MeetingPoint } from "./meeting-point.ts";
@@ -16,10 +16,7 @@ const NO_LOG = { error() {}, warn() {}, info() {}, debug() {} };
  * @throws {CacheError} ERR_INVALID_OPTION naming a file that cannot be used
  */
 export function credentialsOf(options: NodeOptions): Pick<Credentials, "secrets" | "tls"> {
-  const credentials = new Credentials(
-    resolveNodeOptions(options),
-    NO_LOG,
-  );
+  const credentials = new Credentials(resolveNodeOptions(options), NO_LOG);
   return {
     get secrets() {
       credentials.reload();
@@ -41,8 +38,4 @@ export function keysOf(
   if (places === undefined) return { topic, secrets: () => [point.readSecret() || newSecret()] };
   const credentials = credentialsOf(node);
   return { topic, secrets: () => credentials.secrets };
-}
-
-export function newSecret(): string {
-  return randomBytes(32).toString("hex");
 }

@@ -4,8 +4,9 @@
 // it active, and stop accepting the old secret. In a secret file: append the new secret, move it to the top,
 // and delete the old secret.
 
+import { randomBytes } from "node:crypto";
+import type { CacheError } from "../../base/errors.ts";
 import { optionError } from "../../base/errors.ts";
-import { CacheError } from "../../base/errors.ts";
 import { redactFileName, SECRET_BYTES_MIN } from "../../base/text/redact.ts";
 import { readText, UNREADABLE } from "../../io/os/text-file.ts";
 import { fingerprint, SECRETS_MAX, type SecretList } from "../../io/security/auth-proofs.ts";
@@ -45,6 +46,11 @@ export class Secret {
   toJSON(): string {
     return "***";
   }
+}
+
+/** Generates a secret: 256 random bits in hexadecimal. */
+export function newSecret(): string {
+  return randomBytes(32).toString("hex");
 }
 
 /** Validates the `secret` option. @throws {CacheError} ERR_INVALID_OPTION, without revealing a secret */
@@ -103,7 +109,10 @@ export function readTextFile(option: string, file: string): string {
   } catch (error) {
     const reason = (error as NodeJS.ErrnoException).code ?? "unknown reason";
     const name = redactFileName(file);
-    throw optionError(option, `Option ${option} ${name} cannot be read (${reason})`, { file: name, systemCode: reason });
+    throw optionError(option, `Option ${option} ${name} cannot be read (${reason})`, {
+      file: name,
+      systemCode: reason,
+    });
   }
 }
 
