@@ -9,7 +9,6 @@
 // - leave: transfers its slots first, then stops.
 // - a bug: the node's state machine threw. Everything closes at once, and peers treat that as a crash.
 
-import { readNow } from "../io/time/clock.ts";
 import type { Server } from "node:http";
 import type { Server as NetServer } from "node:net";
 import { type Address, formatAddress } from "../base/connection/address.ts";
@@ -19,8 +18,8 @@ import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import { isInRing } from "../core/messages/members.ts";
 import { type NodeStatus, verdictWordOf } from "../core/status.ts";
 import { loadHashes } from "../io/hashes.ts";
+import { readNow } from "../io/time/clock.ts";
 import { deferred, until, withTimeout } from "./async-helpers.ts";
-import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";
 import type { InProcessReads } from "./in-process-reads.ts";
 import { advertisedAddress, bindAddress, holdConnections, listen } from "./links/listen.ts";
@@ -46,59 +45,6 @@ const CLOSE_MS_MAX = 1_500;
 /** Default timeout for `leave` to transfer the node's slots. */
 const LEAVE_MS_DEFAULT = 300_000;
 
-export interface RunningServer {
-  readonly id: string;
-  /** The advertised `host:port`, at which other nodes and clients reach this node. */
-  readonly address: string;
-  /** The URL to pass to `connect`: `ringhold://host:port`. */
-  readonly url: string;
-  /** `host:port` for Redis clients; `undefined` when the node has no Redis server. */
-  readonly redisAddress: string | undefined;
-  /**
-   * Resolves once the node has joined the cluster and serves requests. If the node ends first, rejects with
-   * ERR_CLOSED or with the internal error that stopped it.
-   */
-  readonly ready: Promise<void>;
-  /**
-   * Resolves when the node has ended: to `undefined` after a clean stop, or to the error after a bug or a
-   * failed final snapshot. Never rejects.
-   */
-  readonly ended: Promise<Error | undefined>;
-  /** Set once the node has stopped, if its entries can start a successor. */
-  readonly finalState: FinalState | undefined;
-  /** Set once the node has stopped: how far its entries can be trusted. */
-  readonly stopKind: FinalState["stop"];
-  /** The cluster ID; "" without a cluster. */
-  readonly clusterId: string;
-  /** Asks the members whether the cluster can lose a node, as `/safez` does. */
-  checkSafety(): Promise<SafetyVerdict>;
-  /** Grants no free lock until its lease has passed since `lostMs`, when earlier locks were lost. */
-  withholdLocks(lostMs: number): void;
-  /** Returns the current status of this node and its view of the cluster, as served at `/status`. */
-  status(): NodeStatus;
-  /** The node's current secrets and certificates, for clients in the same process. */
-  readonly credentials: Pick<Credentials, "secrets" | "tls">;
-  /** The zone that the node was started with; "" for none. */
-  readonly zone: string;
-  /** Reads the node's own replica of a key, for clients in the same process. */
-  readonly readOwnReplica: InProcessReads["read"];
-  /** For each seed address, why the last attempt to join through it failed. Empty once a cluster is found. */
-  seedErrors(): ReadonlyMap<string, Error>;
-  /**
-   * Transfers the node's slots to the other nodes, leaves the ring permanently, and stops.
-   *
-   * @throws {CacheError} ERR_TIMEOUT after `timeoutMs` (default 5 minutes), though the node keeps trying;
-   * ERR_CLOSED when the node ends before it has left
-   */
-  leave(options?: { readonly timeoutMs?: number }): Promise<void>;
-  /**
-   * Stops the node. Idempotent. The node first transfers its slots if `leaveOnStop` is set, or if the cluster
-   * cannot spare it: keys have fewer than three replicas, or another member is unhealthy.
-   */
-  stop(): Promise<void>;
-  [Symbol.asyncDispose](): Promise<void>;
-}
-
 /**
  * Starts a node and resolves as soon as it listens; {@link RunningServer.ready} resolves once it has joined a
  * cluster. The node keeps retrying the seeds in `join` for as long as it runs.
@@ -109,7 +55,7 @@ export async function openServer(
   options: NodeOptions = {},
   hosting: NodeHosting = {},
 ): Promise<RunningServer> {
-  return NodeServer.open(resolveNodeOptions(options, nameByAddress), hosting);
+  return RunningServer.open(resolveNodeOptions(options, nameByAddress), hosting);
 }
 
 /**
@@ -125,7 +71,7 @@ export async function startServer(
   hosting: NodeHosting = {},
 ): Promise<RunningServer> {
   const resolved = resolveNodeOptions(options, nameByAddress);
-  const server = await NodeServer.open(resolved, hosting);
+  const server = await RunningServer.open(resolved, hosting);
   try {
     await server.readyWithin(resolved.readyTimeoutMs);
     return server;
@@ -136,12 +82,19 @@ export async function startServer(
   }
 }
 
-class NodeServer implements RunningServer {
+export class RunningServer {
   readonly id: string;
+  /** The advertised `host:port`, at which other nodes and clients reach this node. */
   readonly address: string;
+  /** The URL to pass to `connect`: `ringhold://host:port`. */
   readonly url: string;
+  /** `host:port` for Redis clients; `undefined` when the node has no Redis server. */
+  readonly redisAddress: string | undefined;
+  /** The zone that the node was started with; "" for none. */
+  readonly zone: string;
+  /** The node's current secrets and certificates, for clients in the same process. */
+  readonly credentials: Pick<Credentials, "secrets" | "tls">;
   readonly #options: ResolvedNodeOptions;
-  readonly credentials: Credentials;
   readonly #snapshots: Snapshots | undefined;
   readonly #logger: NodeLogger;
   readonly #http: Server;
@@ -149,9 +102,21 @@ class NodeServer implements RunningServer {
   readonly #ready = deferred<void>();
   readonly #released = deferred<void>();
   readonly #ended = deferred<Error | undefined>();
+  /**
+   * Resolves once the node has joined the cluster and serves requests. If the node ends first, rejects with
+   * ERR_CLOSED or with the internal error that stopped it.
+   */
+  readonly ready: Promise<void> = this.#ready.promise;
+  /**
+   * Resolves when the node has ended: to `undefined` after a clean stop, or to the error after a bug or a
+   * failed final snapshot. Never rejects.
+   */
+  readonly ended: Promise<Error | undefined> = this.#ended.promise;
   /** Makes the pending `readyWithin` call reject. It is `undefined` while no such call is pending. */
   #failStart: ((error: CacheError) => void) | undefined;
+  /** Set once the node has stopped, if its entries can start a successor. */
   finalState: FinalState | undefined;
+  /** Set once the node has stopped: how far its entries can be trusted. */
   stopKind: FinalState["stop"];
   #isReady = false;
   #bug: Error | undefined;
@@ -159,10 +124,7 @@ class NodeServer implements RunningServer {
   #closing: Promise<void> | undefined;
 
   /** Loads the credentials and the snapshot, then binds the ports and builds the node. */
-  static async open(
-    options: ResolvedNodeOptions,
-    hosting: NodeHosting,
-  ): Promise<NodeServer> {
+  static async open(options: ResolvedNodeOptions, hosting: NodeHosting): Promise<RunningServer> {
     const hashes = await loadHashes();
     const logger = adaptLogger(
       hosting.loggerOf?.(options.name) ?? options.logger ?? createLogger(options.logLevel, options.name),
@@ -180,10 +142,15 @@ class NodeServer implements RunningServer {
     await hosting.store?.reuse(setup, hosting.inherited);
     const restored = hosting.store ?? new RestoredStore(setup);
     const snapshots =
-      options.data === undefined ? undefined : await (await import("./snapshots.ts")).Snapshots.open(options.data, restored, { ...setup, credentials });
+      options.data === undefined
+        ? undefined
+        : await (await import("./snapshots.ts")).Snapshots.open(options.data, restored, {
+            ...setup,
+            credentials,
+          });
     try {
       const prepared = { ...setup, ...budget, credentials, hosting, restored, snapshots };
-      return await NodeServer.#listen(prepared);
+      return await RunningServer.#listen(prepared);
     } catch (error) {
       await snapshots?.finish(undefined);
       throw error;
@@ -191,7 +158,7 @@ class NodeServer implements RunningServer {
   }
 
   /** Binds the ports, then builds the node with the bound address. Connections are queued in between. */
-  static async #listen(prepared: Omit<ShellSetup, "address" | "redis">): Promise<NodeServer> {
+  static async #listen(prepared: Omit<ShellSetup, "address" | "redis">): Promise<RunningServer> {
     const { options, credentials, connectionsMax, reservedMax } = prepared;
     const redisModule = options.redis === undefined ? undefined : await import("../redis/redis-server.ts");
     // One more, so that the connection limiter can make room for it.
@@ -211,7 +178,7 @@ class NodeServer implements RunningServer {
       }
       const setup = { ...prepared, address: formatAddress(address), redis };
       const handOver = held.map((release) => release());
-      const node = new NodeServer(http, setup);
+      const node = new RunningServer(http, setup);
       for (const each of handOver) each();
       return node;
     } catch (error) {
@@ -226,6 +193,7 @@ class NodeServer implements RunningServer {
     this.id = options.name;
     this.address = address;
     this.url = `ringhold://${address}`;
+    this.zone = options.zone;
     this.#options = options;
     this.credentials = setup.credentials;
     this.#snapshots = setup.snapshots;
@@ -240,8 +208,9 @@ class NodeServer implements RunningServer {
       onFatal: (error) => this.#onBug(error),
       answerPage: (target, access) => answerPage(this.#pages(), target, access),
     });
+    this.redisAddress = this.#shell.redis?.address;
     const { gate } = this.#shell.endpoint;
-servePages(http, this.#pages(), {
+    servePages(http, this.#pages(), {
       isSecured: setup.credentials.isSecured,
       accessOf: (name, secret) => setup.credentials.accessOf(name, secret, "http"),
       accessProved: (proof) => setup.credentials.accessProved(proof),
@@ -254,38 +223,30 @@ servePages(http, this.#pages(), {
     logger.info({ address, seeds: options.seeds, cluster: options.cluster }, "listening");
   }
 
-  get ready(): Promise<void> {
-    return this.#ready.promise;
-  }
-
-  get ended(): Promise<Error | undefined> {
-    return this.#ended.promise;
-  }
-
-  get redisAddress(): string | undefined {
-    return this.#shell.redis?.address;
-  }
-
+  /** Returns the current status of this node and its view of the cluster, as served at `/status`. */
   status(): NodeStatus {
     return this.#shell.status();
   }
 
-  get clusterId(): string { return this.#shell.core.clusterId; }
+  /** The cluster ID; "" without a cluster. */
+  get clusterId(): string {
+    return this.#shell.core.clusterId;
+  }
 
+  /** Asks the members whether the cluster can lose a node, as `/safez` does. */
   checkSafety(): Promise<SafetyVerdict> {
     return this.#shell.checkSafety();
   }
 
+  /** Grants no free lock until its lease has passed since `lostMs`, when earlier locks were lost. */
   withholdLocks(lostMs: number): void {
     this.#shell.core.withholdLocks(lostMs);
   }
 
-  get zone(): string {
-    return this.#options.zone;
-  }
-
+  /** Reads the node's own replica of a key, for clients in the same process. */
   readonly readOwnReplica: InProcessReads["read"] = (key, want) => this.#shell.inProcessReads.read(key, want);
 
+  /** For each seed address, why the last attempt to join through it failed. Empty once a cluster is found. */
   seedErrors(): ReadonlyMap<string, Error> {
     return this.clusterId === "" ? this.#shell.seedDiscovery.problems : new Map();
   }
@@ -309,12 +270,22 @@ servePages(http, this.#pages(), {
     }
   }
 
+  /**
+   * Transfers the node's slots to the other nodes, leaves the ring permanently, and stops.
+   *
+   * @throws {CacheError} ERR_TIMEOUT after `timeoutMs` (default 5 minutes), though the node keeps trying;
+   * ERR_CLOSED when the node ends before it has left
+   */
   async leave({ timeoutMs = LEAVE_MS_DEFAULT } = {}): Promise<void> {
     if (this.#closing !== undefined) throw this.#closedError();
     await this.#leaveRing(timeoutMs);
     await this.close();
   }
 
+  /**
+   * Stops the node. Idempotent. The node first transfers its slots if `leaveOnStop` is set, or if the cluster
+   * cannot spare it: keys have fewer than three replicas, or another member is unhealthy.
+   */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -408,7 +379,7 @@ servePages(http, this.#pages(), {
   #onChange(): void {
     if (this.#isReady || this.#closing !== undefined) return;
     const { refusal } = this.#shell.seedDiscovery;
-if (this.clusterId === "" && refusal !== undefined) this.#failStart?.(this.#refusedError(refusal));
+    if (this.clusterId === "" && refusal !== undefined) this.#failStart?.(this.#refusedError(refusal));
     if (!this.#shell.core.isReady) return;
     this.#isReady = true;
     this.#snapshots?.resumed();
@@ -454,7 +425,9 @@ if (this.clusterId === "" && refusal !== undefined) this.#failStart?.(this.#refu
     if (this.clusterId === "") return "no cluster yet, see the log";
     const { isReady, verdict } = this.status();
     if (!isReady) return verdict;
-    return needsQuorum && !this.#shell.core.hasQuorum(readNow()) ? "this node cannot reach half of the ring" : undefined;
+    return needsQuorum && !this.#shell.core.hasQuorum(readNow())
+      ? "this node cannot reach half of the ring"
+      : undefined;
   }
 
   #closedError(): CacheError {
