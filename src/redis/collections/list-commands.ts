@@ -19,6 +19,7 @@ import {
   countAt,
   listOf,
   memberAt,
+  memberCommand,
   multiPopCommand,
   poppedPart,
   sizeCommand,
@@ -30,16 +31,6 @@ type End = "left" | "right";
 const NEAR_END_MAX = 64;
 const ZERO_RANK =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list";
-
-function pushCommand(operation: "pushFirst" | "pushLast"): CollectionCommand {
-  return editing("list", ({ args }) =>
-    nativeEdit(
-      "list",
-      operation,
-      args.slice(2).map((member) => [member, NO_PAYLOAD]),
-    ),
-  );
-}
 
 function ifPresent(command: CollectionCommand): CollectionCommand {
   return { ifExisting: command, run: (call, keys) => (keys.exists(1) ? command.run(call, keys) : 0) };
@@ -199,10 +190,10 @@ function positionOptions(call: Call): PositionOptions {
 
 export const LIST_COMMANDS: CollectionCommands = {
   ...{ lindex, lset, linsert, lrem, lpos, lmove, rpoplpush: lmove },
-  lpush: pushCommand("pushFirst"),
-  rpush: pushCommand("pushLast"),
-  lpushx: ifPresent(pushCommand("pushFirst")),
-  rpushx: ifPresent(pushCommand("pushLast")),
+  lpush: memberCommand("list", "pushFirst"),
+  rpush: memberCommand("list", "pushLast"),
+  lpushx: ifPresent(memberCommand("list", "pushFirst")),
+  rpushx: ifPresent(memberCommand("list", "pushLast")),
   lpop: popCommand("left"),
   rpop: popCommand("right"),
   lmpop: multiPopCommand("list", ["left", "right"], pop),

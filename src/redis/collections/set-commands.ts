@@ -4,35 +4,22 @@ import { NO_PAYLOAD } from "../../core/collections/collection-format.ts";
 import { sampleRanks } from "../../core/collections/selection.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { SetReply } from "../protocol/reply.ts";
-import {
-  type CollectionCommand,
-  type CollectionCommands,
-  editing,
-  nativeEdit,
-} from "./collection-command-runner.ts";
+import type { CollectionCommand, CollectionCommands } from "./collection-command-runner.ts";
 import {
   allRanks,
   atRandom,
   countAt,
   lookUpAll,
   memberAt,
+  memberCommand,
   namedPart,
   popCountOf,
   randomCommand,
   readingAll,
   readingMembers,
-  removeCommand,
   scanCommand,
   sizeCommand,
 } from "./shared-collection-commands.ts";
-
-const sadd = editing("set", (call) =>
-  nativeEdit(
-    "set",
-    "put",
-    call.args.slice(2).map((member) => [member, NO_PAYLOAD]),
-  ),
-);
 
 const spop: CollectionCommand = {
   part: (call) => ({ kind: "set", selection: atRandom(popCountOf(call) ?? 0) }),
@@ -66,8 +53,9 @@ const smove: CollectionCommand = {
 };
 
 export const SET_COMMANDS: CollectionCommands = {
-  ...{ sadd, spop, smove },
-  srem: removeCommand("set"),
+  ...{ spop, smove },
+  sadd: memberCommand("set", "put"),
+  srem: memberCommand("set", "remove"),
   scard: sizeCommand("set"),
   sismember: readingMembers("set", (set, call) => Number(set.rankOf(call.args[2]!) >= 0)),
   smismember: readingMembers("set", (set, call) => lookUpAll(set, call, (rank) => Number(rank >= 0))),

@@ -4,6 +4,7 @@
 // Replies contain copies of the members, because the buffer that holds the collection is reused afterwards.
 
 import { type Collection, textOf } from "../../core/collections/collection.ts";
+import type { MemberRecord } from "../../core/collections/collection-format.ts";
 import { type CollectionKind, fieldOf, NO_PAYLOAD } from "../../core/collections/collection-format.ts";
 import {
   byMembers,
@@ -12,6 +13,7 @@ import {
   type Selection,
   selectionOf,
 } from "../../core/collections/selection.ts";
+import type { CollectionEdit } from "../../core/messages/values.ts";
 import type { Call } from "../calls/command-call.ts";
 import { CommandError, limitError, replyToError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf } from "../protocol/glob.ts";
@@ -120,15 +122,13 @@ function randomRank(size: number): number {
   return Math.floor(Math.random() * size);
 }
 
-/** Builds the command that removes members from a collection: HDEL, SREM or ZREM. */
-export function removeCommand(kind: CollectionKind): CollectionCommand {
-  return editing(kind, (call) =>
-    nativeEdit(
-      kind,
-      "remove",
-      call.args.slice(2).map((member) => [member, NO_PAYLOAD]),
-    ),
-  );
+/** Builds a command that adds or removes the members that its arguments name, such as SADD or HDEL. */
+export function memberCommand(
+  kind: CollectionKind,
+  operation: CollectionEdit["operation"],
+): CollectionCommand {
+  const recordOf = (member: Uint8Array): MemberRecord => [member, NO_PAYLOAD];
+  return editing(kind, ({ args }) => nativeEdit(kind, operation, args.slice(2).map(recordOf)));
 }
 
 /** Builds ZMPOP or LMPOP, which pop from the first of their keys that exists. */
