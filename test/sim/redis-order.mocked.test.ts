@@ -12,6 +12,7 @@ import { SharedLookups } from "../../src/redis/pipelining/shared-lookups.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
 import type { Request } from "../../src/redis/protocol/request.ts";
 import { ScriptCache } from "../../src/redis/scripts/script-cache.ts";
+import { budget, IS_QUICK_TIER } from "../support/budget.ts";
 import { findDisorder, type Recorded, recordHistory } from "../support/redis-suite/order-history.ts";
 import { bulkStrings, send } from "../support/redis-words.ts";
 import { SimulatedConnections } from "./world/redis-connections.ts";
@@ -24,7 +25,7 @@ vi.mock("../../src/io/time/clock.ts", () => ({
 }));
 
 const FIRST_SEED = Number(process.env.SEED ?? 1);
-const SEEDS = Number(process.env.SEEDS ?? (process.env.SEED === undefined ? 20 : 1));
+const SEEDS = Number(process.env.SEEDS ?? (process.env.SEED === undefined ? budget(20, 1) : 1));
 const MUTANT_SEEDS_MAX = 40;
 
 type Mutant = (port: SimulatedConnections) => void;
@@ -173,7 +174,7 @@ describe.each([
   });
 });
 
-test.each(MUTANTS)(
+test.skipIf(IS_QUICK_TIER).each(MUTANTS)(
   "findDisorder catches the mutant in which %s",
   async (_, isUnordered, mutant, complaint) => {
     let disorder = "";

@@ -11,7 +11,7 @@ import { prngFor } from "../world/randomness.ts";
 import { startScene } from "./client-scene.ts";
 
 const FIRST_SEED = Number(process.env.SEED ?? 1);
-const ROUNDS = Number(process.env.ROUNDS ?? budget(8, 2));
+const ROUNDS = Number(process.env.ROUNDS ?? budget(8, 1));
 
 const times = <T>(count: number, make: (index: number) => T) =>
   Array.from({ length: count }, (_, index) => make(index));

@@ -1,5 +1,5 @@
 // Races that have broken a guarantee, each with the deliveries that did. A change of protocol can make a
-// script miss its race, so the explorer also tries other orders of each.
+// script miss its race, so the long tier also explores other orders of each.
 
 import { expect, test } from "vitest";
 import { SHARED_LANE } from "../../../src/core/cluster/version-lanes.ts";
@@ -264,7 +264,7 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
 test.each(SCRIPTS)("%s", async (_, given, script) => {
   const race = { ...USUAL, ...given };
 
-  const fault = (await explorer.replay(race, script)) ?? (await explorer.explore(race, budget(200)));
+  const fault = (await explorer.replay(race, script)) ?? (await explorer.explore(race, budget(200, 0)));
 
   expect(fault && (await explorer.describe(fault))).toBeUndefined();
 });
