@@ -11,8 +11,8 @@ const KIB = 1024;
 describe("The manual", () => {
   const pages = [...allPages(), ...nestedPages()];
 
-  test("has pages of at most 30 KiB, and a README below 8 KiB", () => {
-    const large = pages.filter(({ path }) => statSync(join(ROOT, path)).size > 30 * KIB);
+  test("has pages of at most 30,000 bytes, and a README below 8 KiB", () => {
+    const large = pages.filter(({ path }) => statSync(join(ROOT, path)).size > 30_000);
     const readme = statSync(join(ROOT, "README.md")).size;
 
     expect(large.map(({ path }) => path)).toEqual([]);

@@ -274,9 +274,9 @@ test("src/README.md lists the core's folders in the order of their imports", () 
   ]);
 });
 
-test("architecture.md lists the client's folders in the order of their imports", () => {
+test("src/README.md lists the client's folders in the order of their imports", () => {
   const table =
-    /`src\/client`, lowest first(.*?)\n\n/s.exec(readFileSync("docs/architecture.md", "utf8"))?.[1] ?? "";
+    /`src\/client`, lowest first(.*?)\n\n/s.exec(readFileSync("src/README.md", "utf8"))?.[1] ?? "";
   const listed = [...table.matchAll(/^\| `([\w/-]+)` /gm)].map(([, folder]) => folder);
   const folders = ORDERED_TREES.client!.flat().map((part) => part.replace(/^features.*/, "features"));
 

@@ -144,6 +144,18 @@ describe("The manual's commands", () => {
   );
 });
 
+test("The README's first program runs under its file name, without a compiler", async () => {
+  const readme = readPage("README.md");
+  const { text, line } = examplesOf(readme).find(({ language }) => language === "ts")!;
+  const above = readme.text.split("\n").slice(0, line).join("\n");
+  const [, file = ""] = /run `node (\S+)`/.exec(above) ?? [];
+  writeFileSync(join(folder, file), text);
+  // What `npm init -y` declares.
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "commonjs" }));
+
+  expect(await run(process.execPath, file)).toEqual({ stdout: "5\n6\n", failure: "" });
+});
+
 test(
   "The README's test passes with node --test",
   async () => {

@@ -11,6 +11,7 @@ import { COMMANDS } from "../../../src/redis/protocol/command-table.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../../src/server/options.ts";
 import { fullMetricsPage } from "../../support/metrics-page.ts";
 import { allPages, allRows, codesIn, type Row, readPage, tableBelow } from "../../support/pages.ts";
+import { commandsSections } from "./api-reference/commands.ts";
 
 const sdk = readPage("docs/sdk.md");
 const cli = readPage("docs/reference.md");
@@ -85,15 +86,17 @@ describe("The table of a node's options", () => {
     expect([...flags].sort()).toEqual([...known].sort());
   });
 
-  test("has every option of startNode", () => {
+  test("has every option of startNode, or else the API reference has it", () => {
     const known = knownNames(() => resolveNodeOptions({ zzzzzzzzzzzz: 1 } as NodeOptions, () => "n"));
     const tls = ["tlsCert", "tlsKey", "tlsCa"];
     const names = rows
       .flatMap(nameOf)
       .map(camelCase)
       .filter((name) => !tls.includes(name) && name !== "cores");
+    const [body] = /^interface NodeOptions .*?^}/ms.exec(readPage("docs/api/node.md").text)!;
+    const declared = [...body.matchAll(/^ {2}readonly (\w+)/gm)].map(([, name]) => name!);
 
-    expect([...names, "tls"].sort()).toEqual([...known].sort());
+    expect([...new Set([...names, ...declared])].sort()).toEqual([...known].sort());
   });
 
   test("has the defaults", () => {
@@ -108,8 +111,14 @@ describe("The table of a node's options", () => {
       }),
     );
 
+    const api = readPage("docs/api/node.md").text;
+    const onlyInCode = ["readyTimeout", "connectionsMax"].map((name) => {
+      const [, value] = new RegExp(`@default (\\d+)\\s*\\*/\\s*readonly ${name}\\?`).exec(api)!;
+      return [name, Number(value)];
+    });
+
     expect(Object.keys(given).length).toBeGreaterThan(8);
-    expect(resolveNodeOptions(given, () => "n")).toEqual(plain);
+    expect(resolveNodeOptions({ ...given, ...Object.fromEntries(onlyInCode) }, () => "n")).toEqual(plain);
   });
 });
 
@@ -137,31 +146,18 @@ describe("The tables of commands", () => {
       .flatMap((child) => leavesOf(child, `${path} ${child.name()}`));
   }
 
+  const page = readPage("docs/api/commands.md");
+
   test("have every command", () => {
-    const named = allRows(cli)
+    const named = allRows(page)
       .flatMap((row) => codesIn(row.command ?? ""))
-      .map((code) => code.replace(/( [A-Z-].*)?$/, ""));
+      .map((code) => code.replace(/( [<[].*)?$/, ""));
 
     expect([...named].sort()).toEqual([...leavesOf(buildProgram(), "ringhold")].sort());
   });
 
-  test("name no flag that the command does not have", () => {
-    const named = allRows(cli).flatMap((row) => codesIn(row.command ?? "").map((code) => ({ row, code })));
-    const wrong = named.flatMap(({ row, code }) => {
-      const path = code
-        .replace(/( [A-Z-].*)?$/, "")
-        .split(" ")
-        .slice(1);
-      const command = path.reduce<Command>(
-        (at, name) => at.commands.find((child) => child.name() === name)!,
-        buildProgram(),
-      );
-      const known = command.options.map(({ long }) => long);
-      const flags = [...`${code} ${row.does}`.matchAll(/--[\w-]+/g)].map(([flag]) => flag);
-      return flags.filter((flag) => !known.includes(flag)).map((flag) => `${code}: ${flag}`);
-    });
-
-    expect(wrong).toEqual([]);
+  test("are current; if not, run `npm run docs:api`", () => {
+    expect(page.text).toContain(commandsSections().join("\n\n"));
   });
 });
 

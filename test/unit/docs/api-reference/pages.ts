@@ -1,17 +1,25 @@
-// Generates the pages of docs/api from the package's types and their doc comments.
+// Generates the pages of docs/api: most from the package's types and their doc comments, and the others from
+// its commands, limits and metrics.
 
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../../../support/ensure-built.ts";
+import { commandsSections } from "./commands.ts";
 import { type Declaration, Declarations, typeNamesIn } from "./declarations.ts";
+import { limitsSections } from "./limits.ts";
 import { metricsSections } from "./metrics.ts";
 
-/** A declaration goes to the first page that matches `MODULE NAME`. Add a page when one reaches 30 KB. */
+/** A declaration goes to the first page that matches `MODULE NAME`. Add a page when one nears 30 kB. */
 const PAGES = [
   { file: "cache.md", title: "Cache", pattern: / (createCache|connect|Cache)$/ },
-  { file: "adapters.md", title: "Adapters", pattern: /^adapters\// },
+  {
+    file: "session-and-limit-adapters.md",
+    title: "Adapters for sessions and rate limits",
+    pattern: /^adapters\/(express-session|better-auth|rate-limit|nestjs) /,
+  },
+  { file: "adapters.md", title: "Adapters for caching and tracing", pattern: /^adapters\// },
   { file: "testing.md", title: "Test clusters", pattern: /^testing\// },
   { file: "node.md", title: "Embedded nodes", pattern: /^(embedded |server\/|core\/options )/ },
   { file: "status.md", title: "Node status and events", pattern: /^core\/(?!messages\/values )|^base\/ids / },
@@ -19,7 +27,13 @@ const PAGES = [
   { file: "types.md", title: "Objects, results and errors", pattern: /./ },
 ] as const;
 
-const NOTICE = "<!-- Generated from the doc comments in src by `npm run docs:api`. Do not edit. -->";
+const TABLE_PAGES = [
+  { file: "commands.md", title: "Commands", sections: commandsSections },
+  { file: "limits.md", title: "Further limits", sections: limitsSections },
+  { file: "metrics.md", title: "Metrics and log lines", sections: metricsSections },
+] as const;
+
+const NOTICE = "<!-- Generated from the source by `npm run docs:api`. Do not edit. -->";
 const DOC_COMMENT = /^\s*\/\*\*([\s\S]*?)\*\/\n/;
 /** Splits the body of a class or interface into its members, each with its doc comment. */
 const MEMBER_START = /(?<=;\n)(?= {4}[^ })\]>])/;
@@ -37,13 +51,14 @@ export function apiPages(): ReadonlyMap<string, string> {
       summary: `## [${title}](${file})\n\n${links.join(", ")}`,
     };
   });
-  const metrics = {
-    file: "metrics.md",
-    text: ["# Metrics and log lines", NOTICE, ...metricsSections()],
-    summary: "## [Metrics and log lines](metrics.md)",
-  };
-  const pages = [...declared, metrics];
-  const introduction = "The declarations of the package. [SDK](../sdk.md) explains how to use them.";
+  const tables = TABLE_PAGES.map(({ file, title, sections }) => ({
+    file,
+    text: [`# ${title}`, NOTICE, ...sections()],
+    summary: `## [${title}](${file})`,
+  }));
+  const pages = [...declared, ...tables];
+  const introduction =
+    "The declarations, commands, limits and metrics of the package. [SDK](../sdk.md) explains its use.";
   const index = ["# API reference", NOTICE, introduction, ...pages.map(({ summary }) => summary)];
   return new Map(
     [{ file: "README.md", text: index }, ...pages].map(({ file, text }) => [file, `${text.join("\n\n")}\n`]),
