@@ -8,6 +8,7 @@ import { ClientPresence } from "../../src/redis/failover/client-presence.ts";
 import { GuardedKeyspace } from "../../src/redis/failover/guarded-keyspace.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
 import { deferred } from "../../src/server/async-helpers.ts";
+import { budget } from "../support/budget.ts";
 import { send } from "../support/redis-words.ts";
 import { SimulatedConnections } from "./world/redis-connections.ts";
 
@@ -19,7 +20,7 @@ vi.mock("../../src/io/time/clock.ts", () => ({
 }));
 
 const FIRST_SEED = Number(process.env.SEED ?? 1);
-const SEEDS = Number(process.env.SEEDS ?? (process.env.SEED === undefined ? 20 : 1));
+const SEEDS = Number(process.env.SEEDS ?? (process.env.SEED === undefined ? budget(20) : 1));
 
 const APPEND = "return redis.call('append', KEYS[1], ARGV[1])";
 

@@ -12,7 +12,7 @@ import { SharedLookups } from "../../src/redis/pipelining/shared-lookups.ts";
 import { localFailure } from "../../src/redis/protocol/errors.ts";
 import type { Request } from "../../src/redis/protocol/request.ts";
 import { ScriptCache } from "../../src/redis/scripts/script-cache.ts";
-import { budget, IS_QUICK_TIER } from "../support/budget.ts";
+import { budget, firstIfQuick, IS_QUICK_TIER } from "../support/budget.ts";
 import { findDisorder, type Recorded, recordHistory } from "../support/redis-suite/order-history.ts";
 import { bulkStrings, send } from "../support/redis-words.ts";
 import { SimulatedConnections } from "./world/redis-connections.ts";
@@ -324,6 +324,7 @@ test.each([
   ],
 ])(
   "A connection with a long backlog is reported as held up %s",
+  { skip: IS_QUICK_TIER },
   async (_, isUnordered, commandsOf, isHeldUp) => {
     const { port } = await timePipeline(isUnordered, commandsOf, 1_200);
 
@@ -338,6 +339,7 @@ test.each([
   ["ordered scripts", false, ["eval", "return redis.call('get', KEYS[1])", "1", "large"]],
 ])(
   "Hundreds of waiting %s of one large value stop while the client does not read",
+  { skip: IS_QUICK_TIER },
   async (_, isUnordered, command) => {
     const port = new SimulatedConnections(new Prng(1), { isUnordered, delay: () => 1 });
     const socket = new EventEmitter() as EventEmitter & {
@@ -373,7 +375,7 @@ describe.each([
   ["default", false],
   ["unordered", true],
 ])("In the %s mode, if a round takes 20 ms", (_, isUnordered) => {
-  test.each(Object.keys(WORKLOADS))("a client of workload %s keeps up", async (name) => {
+  test.each(firstIfQuick(Object.keys(WORKLOADS)))("a client of workload %s keeps up", async (name) => {
     expect(await slowestCallMs(WORKLOADS[name]!, { isUnordered, roundMs: 20 })).toBeLessThan(500);
   });
 });

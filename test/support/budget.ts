@@ -8,3 +8,8 @@ export const IS_QUICK_TIER: boolean = process.env.TEST_BUDGET === "small";
 export function budget(full: number, small: number = Math.ceil(full / 10)): number {
   return IS_QUICK_TIER ? small : full;
 }
+
+/** Returns the cases for the current tier: `npm test` runs only the first, which should be a cheap one. */
+export function firstIfQuick<T>(cases: readonly T[]): readonly T[] {
+  return IS_QUICK_TIER ? cases.slice(0, 1) : cases;
+}

@@ -21,7 +21,7 @@ test.each(times(ROUNDS, (index) => FIRST_SEED + index))(
   async (seed) => {
     const { world, own, wait } = await startScene({ seed, nodes: seed % 2 === 0 ? 3 : 4 });
     const prng = prngFor(seed, "program");
-    const options = { callCount: 400, bulkSize: 700, pause: () => sleep(prng.below(8)) };
+    const options = { callCount: budget(400), bulkSize: budget(700), pause: () => sleep(prng.below(8)) };
     const run = () => own((cache) => runProgram(cache, prng, { ...options, near: prng.chance(0.3) }));
 
     for (const id of ["n1", "n2", "n3"]) {

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import type { Cache } from "../../../src/client/cache.ts";
+import { firstIfQuick, IS_QUICK_TIER } from "../../support/budget.ts";
 import { sleep } from "../virtual/timers.ts";
 import { startScene } from "./client-scene.ts";
 
@@ -14,7 +15,7 @@ const REMOVALS: Record<string, (cache: Cache) => Promise<unknown>> = {
   clear: (cache) => cache.clear(),
 };
 
-describe.each(Object.keys(REMOVALS))("%s that fails in an outage", (name) => {
+describe.each(firstIfQuick(Object.keys(REMOVALS)))("%s that fails in an outage", (name) => {
   async function failed() {
     const scene = await startScene();
     await scene.own((cache) => cache.set("v:k", "old", TAGGED));
@@ -36,27 +37,35 @@ describe.each(Object.keys(REMOVALS))("%s that fails in an outage", (name) => {
     expect(await own((cache) => cache.get("v:k", { timeout: 10_000 }))).toBeUndefined();
   });
 
-  test.each([1_000, 40_000])("removes the old value for other clients after %i ms more", async (ms) => {
-    const { other, wait, heal } = await failed();
-    await wait(ms);
-    heal();
-    await wait(5_000);
+  test.each(firstIfQuick([1_000, 40_000]))(
+    "removes the old value for other clients after %i ms more",
+    async (ms) => {
+      const { other, wait, heal } = await failed();
+      await wait(ms);
+      heal();
+      await wait(5_000);
 
-    expect(await other((cache) => cache.get("v:k"))).toBeUndefined();
-  });
+      expect(await other((cache) => cache.get("v:k"))).toBeUndefined();
+    },
+  );
 
-  test.each([1_000, 40_000])("keeps a value that another client stores in the next %i ms", async (ms) => {
-    const { own, other, wait, heal } = await failed();
-    await other((cache) => cache.set("v:k", "new", TAGGED));
-    await wait(ms);
-    heal();
-    await wait(5_000);
+  test.each(firstIfQuick([1_000, 40_000]))(
+    "keeps a value that another client stores in the next %i ms",
+    async (ms) => {
+      const { own, other, wait, heal } = await failed();
+      await other((cache) => cache.set("v:k", "new", TAGGED));
+      await wait(ms);
+      heal();
+      await wait(5_000);
 
-    expect(await own((cache) => cache.get("v:k"))).toBe("new");
-  });
+      expect(await own((cache) => cache.get("v:k"))).toBe("new");
+    },
+  );
 });
 
-test("delete says that it is not repeated when 100,000 failed removals wait", async () => {
+test("delete says that it is not repeated when 100,000 failed removals wait", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const { own, wait, cutOwn } = await startScene();
   cutOwn();
   await wait(4_000);
@@ -93,7 +102,7 @@ test("getOrSet does not join a load that began before its client's delete, in an
   expect(values).toEqual(["old", "new"]);
 });
 
-test.each(Object.keys(REMOVALS))(
+test.each(firstIfQuick(Object.keys(REMOVALS)))(
   "getOrSet loads at once in an outage, when %s removes its key 250 times a second",
   async (name) => {
     const { world, own, wait } = await startScene();
@@ -117,7 +126,7 @@ test.each(Object.keys(REMOVALS))(
   },
 );
 
-describe.each(Object.keys(REMOVALS))("%s that times out", (name) => {
+describe.each(firstIfQuick(Object.keys(REMOVALS)))("%s that times out", (name) => {
   const isRepeated = (cache: Cache) => REMOVALS[name]!(cache).catch(({ details }) => details.isRepeated);
   const PATIENT = { timeout: 20_000 };
 
@@ -194,7 +203,7 @@ describe.each([
   ["a view's clear", (cache: Cache) => cache.view("v:")],
   ["a namespace's clear", (cache: Cache) => cache.namespace("n")],
 ])("%s that is repeated", (_, viewOf) => {
-  test.each([1_000, 40_000])(
+  test.each(firstIfQuick([1_000, 40_000]))(
     "after %i ms spares a lock, even if its client reads the lock's key",
     async (ms) => {
       const { own, other, wait, cutOwn } = await startScene();
@@ -236,7 +245,9 @@ test.each([
   },
 );
 
-test("deleteMany says that it is not repeated when only some of its keys find room", async () => {
+test("deleteMany says that it is not repeated when only some of its keys find room", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const { own, wait, cutOwn } = await startScene();
   cutOwn();
   await wait(4_000);

@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Cache } from "../../../src/client/cache.ts";
 import { loaded } from "../../../src/client/features/loading/options.ts";
 import { LoadLeases } from "../../../src/core/loading/load-leases.ts";
-import { budget } from "../../support/budget.ts";
+import { budget, firstIfQuick, IS_QUICK_TIER } from "../../support/budget.ts";
 import { byKey } from "../../support/by-key.ts";
 import { sleep } from "../virtual/timers.ts";
 import { prngFor } from "../world/randomness.ts";
@@ -229,7 +229,9 @@ describe("getOrSetMany with stale rows", () => {
   });
 });
 
-test("getOrSetMany refreshes rows ahead of their expiry, so that a frequent reader never misses", async () => {
+test("getOrSetMany refreshes rows ahead of their expiry, so that a frequent reader never misses", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const { own } = await startScene();
   const { queries, load } = source(200);
 
@@ -243,7 +245,9 @@ test("getOrSetMany refreshes rows ahead of their expiry, so that a frequent read
   expect(misses).toBe(2);
 });
 
-test("getOrSetMany refreshes the rows of a popular list together, ahead of their expiry", async () => {
+test("getOrSetMany refreshes the rows of a popular list together, ahead of their expiry", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const { own } = await startScene();
   const { queries, load } = source(200);
 
@@ -275,7 +279,7 @@ describe("getOrSetMany beside other callers", () => {
     expect(queries.toSorted()).toEqual([["a"], ["b", "c"], ["d"]]);
   });
 
-  test.each(keysOf(budget(6, 3)).map((_, index) => index + 1))(
+  test.each(keysOf(budget(6, 1)).map((_, index) => index + 1))(
     "loads each key once and at the same time as a client with the reversed list, seed %i",
     async (seed) => {
       const { own, other, msOf } = await startScene({ seed });
@@ -319,7 +323,9 @@ describe("getOrSetMany beside other callers", () => {
   });
 });
 
-test("getOrSetMany passes the keys in the caller's order when some are refreshed ahead of their expiry", async () => {
+test("getOrSetMany passes the keys in the caller's order when some are refreshed ahead of their expiry", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const { own } = await startScene();
   const { queries, load } = source(200);
 
@@ -340,6 +346,7 @@ test.each([
   [1_100, "an Error", (error: Error) => error],
 ])(
   "getOrSetMany of %i keys rejects with %s in a row's place, and stores the other rows",
+  { skip: IS_QUICK_TIER },
   async (count, _, rowOf) => {
     const { own, other, wait } = await startScene();
     const [error, keys] = [new Error("no row"), keysOf(count)];
@@ -387,7 +394,9 @@ describe("a failed load beside other callers of its client", () => {
     expect(results).toEqual(["failed", ["A", "C"], "B"]);
   });
 
-  test("50 equal lists fail with their own errors within the time of four loads when the source is down", async () => {
+  test("50 equal lists fail with their own errors within the time of four loads when the source is down", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const { own, msOf } = await startScene();
     const read = (cache: Cache, name: string) =>
       cache
@@ -466,17 +475,22 @@ describe("getOrSetMany with a load that hangs", () => {
   });
 });
 
-test.each([0, 1, 2, 3, 4, 6, 8])("getOrSetMany frees its keys when it is aborted after %i ms", async (ms) => {
-  const { own, other, msOf } = await startScene();
-  const abort = new AbortController();
+test.each(firstIfQuick([2, 0, 1, 3, 4, 6, 8]))(
+  "getOrSetMany frees its keys when it is aborted after %i ms",
+  async (ms) => {
+    const { own, other, msOf } = await startScene();
+    const abort = new AbortController();
 
-  await own((cache) => {
-    void sleep(ms).then(() => abort.abort("aborted"));
-    return expect(cache.getOrSetMany(keysOf(20), never, { signal: abort.signal })).rejects.toBe("aborted");
-  });
+    await own((cache) => {
+      void sleep(ms).then(() => abort.abort("aborted"));
+      return expect(cache.getOrSetMany(keysOf(20), never, { signal: abort.signal })).rejects.toBe("aborted");
+    });
 
-  expect(await other((cache) => msOf(() => cache.getOrSetMany(keysOf(20), byKey(upper))))).toBeLessThan(300);
-});
+    expect(await other((cache) => msOf(() => cache.getOrSetMany(keysOf(20), byKey(upper))))).toBeLessThan(
+      300,
+    );
+  },
+);
 
 describe("getOrSetMany with a load that requests each row's parent", () => {
   type Read = (
@@ -506,40 +520,47 @@ describe("getOrSetMany with a load that requests each row's parent", () => {
     return cache.getOrSetMany(["a", "b", "c"], byKey(load));
   }
 
-  test.each(READS)("returns and stores the rows when %s requests keys of the same load", async (_, read) => {
-    const { own, other, wait } = await startScene();
+  test.each(firstIfQuick(READS))(
+    "returns and stores the rows when %s requests keys of the same load",
+    async (_, read) => {
+      const { own, other, wait } = await startScene();
 
-    const paths = await own((cache) => pathsOf(cache, read, { b: "a", c: "b" }));
-    await wait(50);
+      const paths = await own((cache) => pathsOf(cache, read, { b: "a", c: "b" }));
+      await wait(50);
 
-    expect(paths).toEqual(["/a", "/a/b", "/a/b/c"]);
-    expect(await other((cache) => cache.getMany(["a", "b", "c"]))).toEqual(paths);
-  });
+      expect(paths).toEqual(["/a", "/a/b", "/a/b/c"]);
+      expect(await other((cache) => cache.getMany(["a", "b", "c"]))).toEqual(paths);
+    },
+  );
 
-  describe.each(["one client", "two clients"])("when two lists of %s need each other's rows", (clients) => {
-    test.each(READS)("returns both within seconds if %s requests them", async (_, read) => {
-      const { own, other, msOf } = await startScene();
-      const parents: Record<string, string> = { b: "x", y: "a" };
-      const begin = (keys: string[]) => async (cache: Cache) => {
-        const load = async (missing: string[]): Promise<string[]> => {
-          await sleep(100);
-          const wanted = missing.flatMap((key) => parents[key] ?? []);
-          const [path] = await read(cache, wanted, load);
-          return missing.map((key) => `${key in parents ? path : ""}/${key}`);
+  describe.each(["one client", "two clients"])(
+    "when two lists of %s need each other's rows",
+    { skip: IS_QUICK_TIER },
+    (clients) => {
+      test.each(firstIfQuick(READS))("returns both within seconds if %s requests them", async (_, read) => {
+        const { own, other, msOf } = await startScene();
+        const parents: Record<string, string> = { b: "x", y: "a" };
+        const begin = (keys: string[]) => async (cache: Cache) => {
+          const load = async (missing: string[]): Promise<string[]> => {
+            await sleep(100);
+            const wanted = missing.flatMap((key) => parents[key] ?? []);
+            const [path] = await read(cache, wanted, load);
+            return missing.map((key) => `${key in parents ? path : ""}/${key}`);
+          };
+          return [cache.getOrSetMany(keys, byKey(load))];
         };
-        return [cache.getOrSetMany(keys, byKey(load))];
-      };
-      const second = clients === "one client" ? own : other;
+        const second = clients === "one client" ? own : other;
 
-      const calls = [...(await own(begin(["a", "b"]))), ...(await second(begin(["x", "y"])))];
-      const ms = await msOf(() => own(() => Promise.all(calls)));
+        const calls = [...(await own(begin(["a", "b"]))), ...(await second(begin(["x", "y"])))];
+        const ms = await msOf(() => own(() => Promise.all(calls)));
 
-      expect((await Promise.all(calls)).flat()).toEqual(["/a", "/x/b", "/x", "/a/y"]);
-      expect(ms).toBeLessThan(4_000);
-    });
-  });
+        expect((await Promise.all(calls)).flat()).toEqual(["/a", "/x/b", "/x", "/a/y"]);
+        expect(ms).toBeLessThan(4_000);
+      });
+    },
+  );
 
-  test.each(READS)("rejects when %s finds that a row is its own ancestor", async (_, read) => {
+  test.each(firstIfQuick(READS))("rejects when %s finds that a row is its own ancestor", async (_, read) => {
     const { own } = await startScene();
 
     const call = own((cache) => pathsOf(cache, read, { a: "b", b: "a", c: "b" }));
@@ -548,7 +569,7 @@ describe("getOrSetMany with a load that requests each row's parent", () => {
   });
 });
 
-describe("getOrSetMany with over a thousand keys", () => {
+describe("getOrSetMany with over a thousand keys", { skip: IS_QUICK_TIER }, () => {
   const keys = keysOf(1_100);
 
   test("waits for another client's load with a few hundred requests at a time, and loads no key", async () => {
@@ -640,7 +661,9 @@ test("close waits until the rows of getOrSetMany are stored", async () => {
   expect(await other((cache) => cache.getMany(keysOf(20)))).toEqual(upper(keysOf(20)));
 });
 
-test("getOrSetMany loads 3,000 keys in one call, and the client's other calls do not wait for them", async () => {
+test("getOrSetMany loads 3,000 keys in one call, and the client's other calls do not wait for them", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const { own, msOf } = await startScene();
   const { queries, load } = source();
   const keys = keysOf(3_000);
@@ -659,8 +682,9 @@ test("getOrSetMany loads 3,000 keys in one call, and the client's other calls do
   expect(slowestMs).toBeLessThan(listMs / 10);
 });
 
-test.each(keysOf(budget(12, 3)).map((_, index) => index + 1))(
+test.each(keysOf(12).map((_, index) => index + 1))(
   "getOrSetMany of two clients returns no row older than an invalidation when a node is killed, seed %i",
+  { skip: IS_QUICK_TIER },
   async (seed) => {
     const { world, own, other } = await startScene({ seed, nodes: 3 + (seed % 2) });
     const prng = prngFor(seed, "lists");

@@ -88,7 +88,7 @@ test.each<[string, unknown]>([
   });
 });
 
-test.each(range(budget(6, 2)))(
+test.each(range(budget(6, 1)))(
   "two clients get each token once when a node is killed, seed %i",
   async (seed) => {
     const { world, own, other } = await startScene({ seed, nodes: 3 + (seed % 2) });

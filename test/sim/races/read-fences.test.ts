@@ -4,6 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { isFenced, ReadFences } from "../../../src/core/transactions/read-fences.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";
+import { firstIfQuick } from "../../support/budget.ts";
 import { send } from "../../support/redis-words.ts";
 import { advance, enter } from "../virtual/runtime.ts";
 import { ENTRANCES, type Entrance, RaceCluster } from "./cluster.ts";
@@ -27,7 +28,7 @@ async function start() {
   return { cluster, written, read, backlog };
 }
 
-test.each(ENTRANCES)(
+test.each(firstIfQuick(ENTRANCES))(
   "WATCH and ifVersion succeed after a backlog at %s has only read their keys",
   async (at) => {
     const { cluster, read, backlog } = await start();
@@ -52,29 +53,32 @@ test.each(ENTRANCES)(
   },
 );
 
-test.each(ENTRANCES)("A delete of an absent key at %s aborts no WATCH, and is no event", async (at) => {
-  const { cluster, written, read, backlog } = await start();
-  const [piper, rival] = cluster.callers;
-  const watcher = rival.connections.r1;
-  const events = rival.caches.r1.watch(read);
-  await cluster.perform(rival, () => events.ready);
-  await cluster.perform(rival, () => send(watcher, ["watch", read]));
+test.each(firstIfQuick(ENTRANCES))(
+  "A delete of an absent key at %s aborts no WATCH, and is no event",
+  async (at) => {
+    const { cluster, written, read, backlog } = await start();
+    const [piper, rival] = cluster.callers;
+    const watcher = rival.connections.r1;
+    const events = rival.caches.r1.watch(read);
+    await cluster.perform(rival, () => events.ready);
+    await cluster.perform(rival, () => send(watcher, ["watch", read]));
 
-  for (const commands of [
-    backlog(["del", read]),
-    [["getdel", read]],
-    [["del", written, read]],
-    [["multi"], ["set", written, "v"], ["del", read], ["exec"]],
-  ])
-    await cluster.perform(piper, () => send(piper.connections[at], ...commands));
+    for (const commands of [
+      backlog(["del", read]),
+      [["getdel", read]],
+      [["del", written, read]],
+      [["multi"], ["set", written, "v"], ["del", read], ["exec"]],
+    ])
+      await cluster.perform(piper, () => send(piper.connections[at], ...commands));
 
-  expect(await cluster.perform(rival, () => send(watcher, ["multi"], ["set", read, "v"], ["exec"]))).toBe(
-    EXECUTED,
-  );
-  expect(await cluster.perform(rival, () => events.next())).toMatchObject({ value: { type: "set" } });
-});
+    expect(await cluster.perform(rival, () => send(watcher, ["multi"], ["set", read, "v"], ["exec"]))).toBe(
+      EXECUTED,
+    );
+    expect(await cluster.perform(rival, () => events.next())).toMatchObject({ value: { type: "set" } });
+  },
+);
 
-test.each(ENTRANCES)(
+test.each(firstIfQuick(ENTRANCES))(
   "A key that one commit at %s creates and deletes aborts a WATCH, and is an event",
   async (at) => {
     const { cluster, written, read } = await start();
@@ -103,17 +107,20 @@ test.each(ENTRANCES)(
   },
 );
 
-test.each(ENTRANCES)("The hit ratio at %s counts a backlog's reads, and none of its writes", async (at) => {
-  const { cluster, written, read, backlog } = await start();
-  const [piper] = cluster.callers;
-  const count = vi.spyOn(RequestMetrics.prototype, "read");
+test.each(firstIfQuick(ENTRANCES))(
+  "The hit ratio at %s counts a backlog's reads, and none of its writes",
+  async (at) => {
+    const { cluster, written, read, backlog } = await start();
+    const [piper] = cluster.callers;
+    const count = vi.spyOn(RequestMetrics.prototype, "read");
 
-  await cluster.perform(piper, () =>
-    send(piper.connections[at], ...backlog(["get", written], ["get", written], ["get", read])),
-  );
+    await cluster.perform(piper, () =>
+      send(piper.connections[at], ...backlog(["get", written], ["get", written], ["get", read])),
+    );
 
-  expect(count.mock.calls.flat()).toEqual([true, true, false]);
-});
+    expect(count.mock.calls.flat()).toEqual([true, true, false]);
+  },
+);
 
 /** Returns what a rival reads of the written key, after it has changed the read key behind its check. */
 async function readBehindCheck(at: Entrance, { crashes }: { crashes: boolean }): Promise<string> {
@@ -141,7 +148,7 @@ async function readBehindCheck(at: Entrance, { crashes }: { crashes: boolean }):
   });
 }
 
-test.each(ENTRANCES)("GET at %s waits for a backlog that has checked its reads", async (at) => {
+test.each(firstIfQuick(ENTRANCES))("GET at %s waits for a backlog that has checked its reads", async (at) => {
   expect(await readBehindCheck(at, { crashes: false })).toBe("$3\r\nnew\r\n");
 });
 

@@ -1,6 +1,7 @@
 // Locks when all nodes restart empty, through the whole SDK on virtual time.
 
 import { expect, test } from "vitest";
+import { firstIfQuick, IS_QUICK_TIER } from "../../support/budget.ts";
 import { startScene } from "./client-scene.ts";
 
 const LEASE = { lease: 60_000 };
@@ -22,31 +23,42 @@ async function holding(nodes: number) {
   return { ...scene, signal, replace };
 }
 
-test.each([1, 3])("a lock's signal aborts when its client meets a new cluster of %i", async (nodes) => {
-  const { signal, replace } = await holding(nodes);
+test.each(firstIfQuick([1, 3]))(
+  "a lock's signal aborts when its client meets a new cluster of %i",
+  async (nodes) => {
+    const { signal, replace } = await holding(nodes);
 
-  await replace("0123456789abcdef");
+    await replace("0123456789abcdef");
 
-  expect(signal.reason).toMatchObject({ code: "ERR_LOCKED", message: "The lock was lost with its cluster" });
-});
-
-test.each([1, 3])("lock waits a lease after its client has met a new cluster of %i", async (nodes) => {
-  const { other, replace, msOf } = await holding(nodes);
-  await replace("0123456789abcdef");
-
-  await other((cache) =>
-    expect(cache.lock("job", { ...LEASE, wait: 500 })).rejects.toMatchObject({
+    expect(signal.reason).toMatchObject({
       code: "ERR_LOCKED",
-      message: expect.stringContaining("may still be held"),
-    }),
-  );
-  const tookMs = await msOf(() => other((cache) => cache.lock("job", { ...LEASE, wait: 70_000 })));
+      message: "The lock was lost with its cluster",
+    });
+  },
+);
 
-  expect(tookMs).toBeGreaterThan(56_000);
-  expect(tookMs).toBeLessThan(61_000);
-});
+test.each(firstIfQuick([1, 3]))(
+  "lock waits a lease after its client has met a new cluster of %i",
+  async (nodes) => {
+    const { other, replace, msOf } = await holding(nodes);
+    await replace("0123456789abcdef");
 
-test("a caller that waited in the former cluster does not get the lock from the new one at once", async () => {
+    await other((cache) =>
+      expect(cache.lock("job", { ...LEASE, wait: 500 })).rejects.toMatchObject({
+        code: "ERR_LOCKED",
+        message: expect.stringContaining("may still be held"),
+      }),
+    );
+    const tookMs = await msOf(() => other((cache) => cache.lock("job", { ...LEASE, wait: 70_000 })));
+
+    expect(tookMs).toBeGreaterThan(56_000);
+    expect(tookMs).toBeLessThan(61_000);
+  },
+);
+
+test("a caller that waited in the former cluster does not get the lock from the new one at once", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const { other, replace, wait } = await holding(3);
   let isTaken = false;
   await other(async (cache) => {
@@ -63,7 +75,9 @@ test("a caller that waited in the former cluster does not get the lock from the 
   expect(isTaken).toBe(true);
 });
 
-test("a holder renews at once in a related cluster, and so learns that its lock is gone", async () => {
+test("a holder renews at once in a related cluster, and so learns that its lock is gone", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const { world, signal, replace, other } = await holding(3);
 
   await replace(`${world.running[0]!.clusterId.slice(0, 8)}r0000000`);

@@ -7,7 +7,7 @@ import { NodeCore } from "../../../src/core/node-core.ts";
 import { FIRST_REPLICA_MS, SILENCE_MS } from "../../../src/core/shared/failover-timing.ts";
 import type { Input, Now } from "../../../src/core/state-machine.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { budget } from "../../support/budget.ts";
+import { budget, firstIfQuick, IS_QUICK_TIER } from "../../support/budget.ts";
 import { startScene } from "./client-scene.ts";
 import { RaceCluster } from "./cluster.ts";
 import { Explorer } from "./explorer.ts";
@@ -261,7 +261,7 @@ const SCRIPTS: [title: string, race: Partial<Race> & Pick<Race, "calls" | "at">,
   ],
 ];
 
-test.each(SCRIPTS)("%s", async (_, given, script) => {
+test.each(firstIfQuick(SCRIPTS))("%s", async (_, given, script) => {
   const race = { ...USUAL, ...given };
 
   const fault = (await explorer.replay(race, script)) ?? (await explorer.explore(race, budget(200, 0)));
@@ -271,6 +271,7 @@ test.each(SCRIPTS)("%s", async (_, given, script) => {
 
 test.each([1, 3])(
   "FLUSHDB succeeds when it begins before a join is complete, with %i replicas",
+  { skip: IS_QUICK_TIER },
   async (replicas) => {
     const event = { kind: "join", step: 0 } as const;
     const race: Race = { ...USUAL, replicas, event, calls: ["set", "flushdb"], at: ["r1", "r1"] };
@@ -279,7 +280,9 @@ test.each([1, 3])(
   },
 );
 
-test("MULTI sees an async write that the key's first replica takes as it leaves", async () => {
+test("MULTI sees an async write that the key's first replica takes as it leaves", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const calls = ["multi move $key 1; select 1; del $key; select 0", "set ifPresent"] as const;
   const race: Race = {
     ...{ ...USUAL, write: "async", ahead: "out", start: "tagged", calls, at: ["replica", "out"] },
@@ -304,13 +307,15 @@ test.each<[string, Partial<Race> & Pick<Race, "calls" | "at" | "event">]>([
       ...{ at: ["r1", "out"], event: { kind: "crash r2", step: 0 } },
     },
   ],
-])("%s", async (_, given) => {
+])("%s", { skip: IS_QUICK_TIER }, async (_, given) => {
   const fault = await explorer.replay({ ...USUAL, seed: 3, kind: "text", ...given }, "");
 
   expect(fault && (await explorer.describe(fault, false))).toBeUndefined();
 });
 
-test("An async set returns at once when a view's clear() covers it on a first replica that is joining", async () => {
+test("An async set returns at once when a view's clear() covers it on a first replica that is joining", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const race: Race = {
     ...{ ...USUAL, write: "async", seed: 3, kind: "text", start: "absent", calls: ["clear", "set"] },
     ...{ at: ["replica", "out"], event: { kind: "join", step: 3 } },
@@ -326,6 +331,7 @@ test("An async set returns at once when a view's clear() covers it on a first re
 
 test.each(["crash", "pause"] as const)(
   "A conditional set adds an invalidated tag after a %s of the node that began a view's clear()",
+  { skip: IS_QUICK_TIER },
   async (fault) => {
     const { world, own } = await startScene();
     world.connections.maybeHold = ({ target, messages }) => {
@@ -344,7 +350,9 @@ test.each(["crash", "pause"] as const)(
   },
 );
 
-test("An async delete that has to read the other replicas does not remove a set that it has missed", async () => {
+test("An async delete that has to read the other replicas does not remove a set that it has missed", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const calls = ["mset $key $value $other $value", "delete"];
   const race: Race = {
     ...{ ...USUAL, write: "async", ahead: "none", clock: "future clear", seed: 5213, kind: "text" },
@@ -354,7 +362,9 @@ test("An async delete that has to read the other replicas does not remove a set 
   expect(await explorer.replay(race, "")).toBeUndefined();
 });
 
-test("A view's clear() removes a write that the key's only replica takes as it leaves", async () => {
+test("A view's clear() removes a write that the key's only replica takes as it leaves", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const race: Race = {
     ...{ ...USUAL, replicas: 1, seed: 3, kind: "sortedSet", start: "expiring" },
     ...{ calls: ["sortedSet.add", "clear"], at: ["r1", "r1"], event: { kind: "leave", step: 6 } },
@@ -363,7 +373,9 @@ test("A view's clear() removes a write that the key's only replica takes as it l
   expect(await explorer.replay(race, "A > r1 edit")).toBeUndefined();
 });
 
-test("getOrSet stores its value just after invalidateTags at a node whose clock is ahead", async () => {
+test("getOrSet stores its value just after invalidateTags at a node whose clock is ahead", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const race: Race = {
     ...{ ...USUAL, ahead: "out", kind: "text", start: "tagged" },
     ...{ calls: ["invalidateTags", "getOrSet"], at: ["out", "out"] },
@@ -379,7 +391,9 @@ class DeafCoordinator extends NodeCore {
   }
 }
 
-test("The explorer finds a fault, and a script that repeats it, when refusals count as acknowledgements", async () => {
+test("The explorer finds a fault, and a script that repeats it, when refusals count as acknowledgements", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const broken = new Explorer({
     hashes: await loadHashes(),
     createNode: (...given) => new DeafCoordinator(...given),
@@ -406,7 +420,9 @@ class LanelessNode extends NodeCore {
   }
 }
 
-test("MULTI tells two clients' sets of one millisecond apart, but not if the clients share a lane", async () => {
+test("MULTI tells two clients' sets of one millisecond apart, but not if the clients share a lane", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const broken = new Explorer({
     hashes: await loadHashes(),
     createNode: (...given) => new LanelessNode(...given),

@@ -1083,20 +1083,24 @@ describe("connect", () => {
         return createCache({ connectTimeout: 2_000 }).finally(() => vi.unstubAllEnvs());
       },
     ],
-  ])("%s waits past its timeout for a node that answers and is still starting", async (_, open) => {
-    const cluster = await startCluster({ nodes: 1 });
-    cluster.hasRing = false;
+  ])(
+    "%s waits past its timeout for a node that answers and is still starting",
+    { skip: IS_QUICK_TIER },
+    async (_, open) => {
+      const cluster = await startCluster({ nodes: 1 });
+      cluster.hasRing = false;
 
-    const hadRing = open(cluster.url).then((cache) => {
-      const { hasRing } = cluster;
-      return cache.close().then(() => hasRing);
-    });
-    await new Promise((resolve) => setTimeout(resolve, 2_500));
-    cluster.hasRing = true;
-    cluster.nodes[0]!.pushTopology();
+      const hadRing = open(cluster.url).then((cache) => {
+        const { hasRing } = cluster;
+        return cache.close().then(() => hasRing);
+      });
+      await new Promise((resolve) => setTimeout(resolve, 2_500));
+      cluster.hasRing = true;
+      cluster.nodes[0]!.pushTopology();
 
-    expect(await hadRing).toBe(true);
-  });
+      expect(await hadRing).toBe(true);
+    },
+  );
 
   test("connect rejects, and does not throw, for bad options", async () => {
     expect((await failureOf(connect("http://x"))).code).toBe("ERR_INVALID_OPTION");

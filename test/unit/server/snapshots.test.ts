@@ -24,6 +24,7 @@ import { loadHashes } from "../../../src/io/hashes.ts";
 import { resolveNodeOptions } from "../../../src/server/options.ts";
 import { RestoredStore } from "../../../src/server/restored-store.ts";
 import { Snapshots } from "../../../src/server/snapshots.ts";
+import { IS_QUICK_TIER } from "../../support/budget.ts";
 import { entry, fill, HEAD, newFolder, newStore, WALL_MS, write } from "../disk/fixture.ts";
 
 const hashes = await loadHashes();
@@ -136,7 +137,9 @@ test.each(["periodic", "operator"] as const)(
   },
 );
 
-test("open trusts a backup, and the snapshot of a clean stop, after a reboot", async () => {
+test("open trusts a backup, and the snapshot of a clean stop, after a reboot", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const node = await running("operator");
   cpSync(node.data, `${node.data}.copy`, { recursive: true });
   await node.snapshots.finish(LINEAGE, "clean");
@@ -156,7 +159,9 @@ test("isSameBoot compares the times of boots where the system has no boot ID", (
   ]);
 });
 
-test("a snapshot follows a journal that a full disk has stopped, and is repeated once the disk has room", async () => {
+test("a snapshot follows a journal that a full disk has stopped, and is repeated once the disk has room", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const node = await running();
   const disk = { bavail: 0, bsize: 4_096 };
   const full = Object.assign(new Error("full"), { code: "ENOSPC" });
@@ -178,7 +183,9 @@ test("a snapshot follows a journal that a full disk has stopped, and is repeated
     .toEqual({ writtenTotal: 2, failuresTotal: 1 });
 });
 
-test("a snapshot during which another program fills the disk is repeated once the room is back", async () => {
+test("a snapshot during which another program fills the disk is repeated once the room is back", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const node = await running();
   const disk = { bavail: 1_000, bsize: 4_096 };
   vi.spyOn(fs, "statfs").mockResolvedValue(disk as never);
@@ -312,7 +319,9 @@ test("open loads the latest values from a copy of an operator's snapshot, and ag
   }
 });
 
-test("open loads the latest values from a backup when more was written before the copy than a journal holds", async () => {
+test("open loads the latest values from a backup when more was written before the copy than a journal holds", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const node = await running("operator");
   for (const snapshots of [2, 3]) {
     overwrite(node, { from: 1_000 * snapshots, megabytes: 18 });
@@ -339,7 +348,9 @@ test("a journal keeps no values when it begins five minutes after an operator's 
   expect(statSync(filesOf(node.data, "journal").at(-1)!).size).toBeLessThan(1_000);
 });
 
-test("open refuses a backup whose journal lacks values, and loads it whole without the journal", async () => {
+test("open refuses a backup whose journal lacks values, and loads it whole without the journal", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const node = await running("operator");
   const backup = `${node.data}.backup`;
   overwrite(node, { from: 20, megabytes: 30 });
@@ -428,7 +439,9 @@ test("write begins the only snapshot when the journal fills up just after the ca
   expect(addedEarly).toBe(0);
 });
 
-test("a journal that passes its limit is given up, until a snapshot that begins early has a new one", async () => {
+test("a journal that passes its limit is given up, until a snapshot that begins early has a new one", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const node = await running();
   const key = "k".repeat(1_000);
 

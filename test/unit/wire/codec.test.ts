@@ -8,6 +8,7 @@ import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, releaseFrame } from
 import type { Borrowed } from "../../../src/wire/column-packing.ts";
 import { columnsOf } from "../../../src/wire/columnar-messages.ts";
 import { allowedFrom, codeOf, costOf, packMessage, type Source } from "../../../src/wire/schema.ts";
+import { budget } from "../../support/budget.ts";
 import { MESSAGE_ARBITRARIES } from "./arbitraries.ts";
 import { isValidMessage } from "./valid-message.ts";
 
@@ -41,7 +42,7 @@ describe.each(KINDS)("a message of kind %s", (kind) => {
       fc.property(fc.array(arbitrary, { minLength: 1, maxLength: 4 }), (messages) => {
         expect(decode(encodeFrame(messages), source)).toEqual(messages);
       }),
-      { numRuns: 60 },
+      { numRuns: budget(60) },
     );
   });
 
@@ -51,7 +52,7 @@ describe.each(KINDS)("a message of kind %s", (kind) => {
         expect(isValidMessage(message)).toBe(true);
         expect(decode(encodeFrame([message]), source).every(isValidMessage)).toBe(true);
       }),
-      { numRuns: 30 },
+      { numRuns: budget(30) },
     );
   });
 
@@ -63,7 +64,7 @@ describe.each(KINDS)("a message of kind %s", (kind) => {
         expect(cost.bytes).toBeGreaterThanOrEqual(packValue(packed).length);
         expect(cost.items).toBeGreaterThanOrEqual(countItems(packed));
       }),
-      { numRuns: 60 },
+      { numRuns: budget(60) },
     );
   });
 
@@ -128,7 +129,7 @@ describe("encodeFrame", () => {
           const singles = packValue([FRAME_VERSION, ...messages.map(packMessage)]);
           expect(decode(encodeFrame(messages), sourceOf(kind))).toEqual(decode(singles, sourceOf(kind)));
         }),
-        { numRuns: 50 },
+        { numRuns: budget(50) },
       );
     }
   });
@@ -169,7 +170,7 @@ describe("encodeFrame", () => {
         for (const messages of [first, later, second, later.slice(0, 1), later, first])
           expect(decode(encodeFrame(messages), sourceOf("replicate"))).toEqual(messages);
       }),
-      { numRuns: 60 },
+      { numRuns: budget(60) },
     );
   });
 

@@ -101,6 +101,7 @@ describe("The one-pass codec", () => {
 
   test.each([12, 13, 40])(
     "returns a string of %i characters that retains no other part of its value",
+    { skip: IS_QUICK_TIER },
     (length) => {
       const { reader } = newCodec();
       const bytes = packGeneral(["x".repeat(length), "y".repeat(4_000)]);
@@ -116,7 +117,7 @@ describe("The one-pass codec", () => {
   test.each([
     ["may not compile code", ["--disallow-code-generation-from-strings"], ""],
     ["has frozen Object.prototype", [], "Object.freeze(Object.prototype);"],
-  ])("keeps values in a process that %s", (_, flags, preparation) => {
+  ])("keeps values in a process that %s", { skip: IS_QUICK_TIER }, (_, flags, preparation) => {
     const rows = times(OFTEN, { id: 1, constructor: "c", toString: { "value-of": [2], valueOf: 3 } });
     const codec = new URL("../../../../src/client/values/value-codec.ts", import.meta.url).href;
     const program = `import { decodeValue, encodeValue } from "${codec}"; ${preparation}
@@ -174,7 +175,9 @@ describe("Shapes", () => {
     expect(shapes.size).toBe(1);
   });
 
-  test("compiles a bounded number of names for rows with optional columns, and others once those are unused", () => {
+  test("compiles a bounded number of names for rows with optional columns, and others once those are unused", {
+    skip: IS_QUICK_TIER,
+  }, () => {
     const { roundTrip, reader } = newCodec();
     const columns = Object.fromEntries(Array.from({ length: 25 }, (_, index) => [`column${index}`, 1]));
     const late = packGeneral(times(1_000, { late: 1 }));

@@ -2,6 +2,7 @@ import { beforeAll, expect, test } from "vitest";
 import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { MemberId } from "../../../../src/base/ids.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 import { entry, version } from "../fixture.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 
@@ -43,7 +44,9 @@ test("an invalidation removes the keys with a quorum, and fails for good with ER
   expect(value).toBeUndefined();
 });
 
-test("an invalidation leaves the choice of a version to its retry when only the coordinator has lost two of five nodes", () => {
+test("an invalidation leaves the choice of a version to its retry when only the coordinator has lost two of five nodes", {
+  skip: IS_QUICK_TIER,
+}, () => {
   const { reply, value } = invalidateWithout((cluster, id) =>
     cluster.input("n1", { kind: "link", member: id as MemberId, path: "peer", isUp: false }),
   );
@@ -57,6 +60,7 @@ test.each([
   { third: "is down", isThirdUp: false },
 ])(
   "get misses a value whose rule was retired before its replica saw it, when the third $third",
+  { skip: IS_QUICK_TIER },
   ({ isThirdUp }) => {
     const cluster = MiniCluster.settled(hashes, ["n1", "n2", "n3"]);
     const key = keyWhere(cluster, ([first]) => first === "n1");

@@ -5,6 +5,7 @@ import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
 import { loadPlaceholder, PLACEHOLDER_TTL_MS } from "../../../../src/core/shared/entry-metadata.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 import { T0, TEST_HASHES, value } from "../../../support/contract/store-contract.ts";
 
 const PLACEHOLDER = { format: 0, value: loadPlaceholder(1), expiresAt: T0 + PLACEHOLDER_TTL_MS } as const;
@@ -53,7 +54,9 @@ test.each([100_000, 1_000_000])(
   },
 );
 
-test("a flood of placeholders evicts neither the values that were read nor those just written", () => {
+test("a flood of placeholders evicts neither the values that were read nor those just written", {
+  skip: IS_QUICK_TIER,
+}, () => {
   const { write, read, countKept } = startStore(1_000_000);
   write(2_000, ROW);
   const popular = write(400, ROW);

@@ -444,7 +444,7 @@ describe("SegmentStore", () => {
     expect(fill(6_000)).toBeGreaterThan(90_000);
   });
 
-  test("evicts while allocation fails, and grows again once it succeeds", () => {
+  test("evicts while allocation fails, and grows again once it succeeds", { skip: IS_QUICK_TIER }, () => {
     const giver = new Giver(2 * ARENA_BYTES);
     const options = { bytesMax: 10 * ARENA_BYTES, segmentBytes: 512 };
     const store = new SegmentStore(options, TEST_HASHES, undefined, giver.give);
@@ -560,7 +560,9 @@ describe("RecordTable", () => {
 });
 
 describe("SegmentStore's steps", () => {
-  test("stay short while it fills, cleans and evicts: a merge moves or evicts at most a segment's worth of records", () => {
+  test("stay short while it fills, cleans and evicts: a merge moves or evicts at most a segment's worth of records", {
+    skip: IS_QUICK_TIER,
+  }, () => {
     // 1,024 segments of 4 KiB with some 30 records each: a scale model of 1 GiB in segments of 256 KiB.
     const store = new SegmentStore({ bytesMax: 4 * 1024 * 1024, segmentBytes: 4096 }, TEST_HASHES);
     let worst = 0;

@@ -6,6 +6,7 @@ import { prepareChange, preparedOver, recordKeyOf } from "../../../../src/core/s
 import { COMMIT_WAIT_MS } from "../../../../src/core/transactions/commit-coordinator.ts";
 import { briefRecordKeyOf } from "../../../../src/core/transactions/record-lifetime.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
@@ -68,7 +69,9 @@ describe("a commit in batches", () => {
   const statesOn = (member: string): ReadonlySet<string> =>
     new Set(heldBy(member).map((held) => (held?.value ? (isPrepared(held) ? "prepared" : "new") : "absent")));
 
-  it("changes all keys at one instant when it takes longer than replicas wait for a decision", () => {
+  it("changes all keys at one instant when it takes longer than replicas wait for a decision", {
+    skip: IS_QUICK_TIER,
+  }, () => {
     const id = startCommit();
 
     trio.run(1_200 + COMMIT_WAIT_MS);
@@ -81,7 +84,7 @@ describe("a commit in batches", () => {
     for (const member of ["a", "b", "c"]) expect(statesOn(member)).toEqual(new Set(["new"]));
   });
 
-  it("changes nothing when a condition of the last batch does not hold", () => {
+  it("changes nothing when a condition of the last batch does not hold", { skip: IS_QUICK_TIER }, () => {
     const id = startCommit({ condition: "present" });
 
     trio.run(2_600);
@@ -90,7 +93,9 @@ describe("a commit in batches", () => {
     for (const member of ["a", "b", "c"]) expect(statesOn(member)).toEqual(new Set(["absent"]));
   });
 
-  it("changes all keys when a batch is stored but reported as failed, and then refused for a second", () => {
+  it("changes all keys when a batch is stored but reported as failed, and then refused for a second", {
+    skip: IS_QUICK_TIER,
+  }, () => {
     const id = startCommit({ condition: "absent" });
     trio.run(1_240);
     trio.held.add("b").add("c");

@@ -3,6 +3,7 @@ import { type Hashes, slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import type { Change, TransactionItem, WriteMode } from "../../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../../src/core/store/write-intents.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 import { FIRST_TRY } from "../../../support/first-try.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 
@@ -57,7 +58,7 @@ test("consecutive commits at a replica of their key neither forward nor run a pr
     expect(store.peek(slotOfKey(key), key)?.value).toEqual(new TextEncoder().encode("2"));
 });
 
-test("a commit forwards a key that another node has just written", () => {
+test("a commit forwards a key that another node has just written", { skip: IS_QUICK_TIER }, () => {
   const { cluster, key, send, commit, paths } = makeScene();
   cluster.answer(send("a", key, INCREMENT));
 
@@ -67,7 +68,9 @@ test("a commit forwards a key that another node has just written", () => {
   expect(paths().writes).toMatchObject({ forwarded: 1, paxos: 1 });
 });
 
-test("a commit conflicts with an async increment that only the first replica has stored", () => {
+test("a commit conflicts with an async increment that only the first replica has stored", {
+  skip: IS_QUICK_TIER,
+}, () => {
   const { cluster, key, send, commit, paths } = makeScene();
   cluster.isLost = (_from, _to, kind) => kind === "replicate" && paths().writes.forwarded === 0;
   expect(cluster.answer(send("a", key, INCREMENT, "async"))).toMatchObject({ outcome: 1 });
@@ -88,7 +91,9 @@ test("a commit ends the reservation of its key", () => {
   expect(cluster.answer(send("a", key, INCREMENT), 50)).toMatchObject({ outcome: 8 });
 });
 
-test("a commit forwards its key, and no other replica stores it, when every offer is lost", () => {
+test("a commit forwards its key, and no other replica stores it, when every offer is lost", {
+  skip: IS_QUICK_TIER,
+}, () => {
   const { cluster, key, commit, paths } = makeScene();
   cluster.isLost = (_from, to, kind) => kind === "decide" && to === "a" && paths().writes.forwarded === 0;
 
@@ -100,7 +105,9 @@ test("a commit forwards its key, and no other replica stores it, when every offe
   expect(cluster.get("b", key, "quorum")).toBe("7");
 });
 
-test("a commit succeeds when the first replica dies before it gets the offer", () => {
+test("a commit succeeds when the first replica dies before it gets the offer", {
+  skip: IS_QUICK_TIER,
+}, () => {
   const { cluster, key, commit } = makeScene();
 
   const id = commit("7");

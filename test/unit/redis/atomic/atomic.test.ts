@@ -13,6 +13,7 @@ import { ask } from "../../../../src/redis/keyspace/fan-out.ts";
 import type { Keyspace, Waiter } from "../../../../src/redis/keyspace/keyspace.ts";
 import { ReadReservations } from "../../../../src/redis/keyspace/read-reservations.ts";
 import { KeyView } from "../../../../src/redis/keyspace/transaction-view.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 
 const NOW_MS = 1_000_000;
 const NO_QUORUM: Failure = {
@@ -206,7 +207,7 @@ describe("runAtomically", () => {
     expect(outcome).toEqual({ kind: "done", result: ["3", "3"] });
   });
 
-  test("gives up a read of several keys that never stop changing", async () => {
+  test("gives up a read of several keys that never stop changing", { skip: IS_QUICK_TIER }, async () => {
     const keys = new MapKeyspace();
     keys.before = (what) => what === "read a" && keys.put("a", "changed");
 
@@ -225,7 +226,9 @@ describe("runAtomically", () => {
     expect([keys.text("w"), keys.text("k")]).toEqual(["changed", undefined]);
   });
 
-  test("writes nothing when it would write over 100,000 keys, or a key cannot be read", async () => {
+  test("writes nothing when it would write over 100,000 keys, or a key cannot be read", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const keys = new MapKeyspace();
     const many = async (view: KeyView) => {
       for (let index = 0; index <= 100_000; index++) await set(view, `k${index}`, "1");

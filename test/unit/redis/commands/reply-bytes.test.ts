@@ -13,6 +13,7 @@ import {
   Simple,
   VerbatimReply,
 } from "../../../../src/redis/protocol/reply.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 
 const text = "x".repeat(1_000);
 
@@ -40,7 +41,7 @@ function callOf(...words: readonly string[]): Call {
   return { args, request: { database: 0 }, word: (index: number) => words[index] } as unknown as Call;
 }
 
-test("KEYS reads no further once its reply is over 64 MiB", async () => {
+test("KEYS reads no further once its reply is over 64 MiB", { skip: IS_QUICK_TIER }, async () => {
   let pages = 0;
   const databases = {
     page: (cursor: number) => {
@@ -56,7 +57,7 @@ test("KEYS reads no further once its reply is over 64 MiB", async () => {
   expect(pages).toBe(67);
 });
 
-test("PUBSUB CHANNELS is refused when its reply is over 64 MiB", async () => {
+test("PUBSUB CHANNELS is refused when its reply is over 64 MiB", { skip: IS_QUICK_TIER }, async () => {
   const channels = texts(70_000);
   const listeners = { channels: () => Promise.resolve(channels) };
   const context = { services: { listeners }, session: {} } as unknown as Context;

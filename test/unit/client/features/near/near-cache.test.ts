@@ -12,6 +12,7 @@ import { decodeValue, encodeValue } from "../../../../../src/client/values/value
 import type { GetReply, InvalidatedNames } from "../../../../../src/core/messages/replies.ts";
 import { withMetadata } from "../../../../../src/core/shared/entry-metadata.ts";
 import { ChangeLog } from "../../../../../src/core/store/change-log.ts";
+import { budget } from "../../../../support/budget.ts";
 import { TEST_HASHES } from "../../../../support/contract/store-contract.ts";
 
 const STALE_MS = 50;
@@ -222,7 +223,7 @@ describe("NearCache", () => {
       fc.property(steps, (list) => {
         expect(run(list)).toBeUndefined();
       }),
-      { numRuns: 2_000, seed: 1, examples: [[[...LATE_READ]]] },
+      { numRuns: budget(2_000), seed: 1, examples: [[[...LATE_READ]]] },
     );
   });
 
@@ -315,7 +316,7 @@ describe("NearCache", () => {
           spoil(read);
         }
       }),
-      { numRuns: 500, seed: 1 },
+      { numRuns: budget(500), seed: 1 },
     );
   });
 
