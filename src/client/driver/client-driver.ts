@@ -300,7 +300,7 @@ export class ClientDriver {
     await this.#connections.gone();
   }
 
-  feed(input: ClientInput, now?: Now): void {
-    this.#runner.feed(input, now);
+  feed(input: ClientInput): void {
+    this.#runner.feed(input);
   }
 }

@@ -3,7 +3,6 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
-import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClientReply } from "../messages/replies.ts";
 import type { ClientHandle, Effect } from "../state-machine.ts";
@@ -41,11 +40,6 @@ export class Outbox {
   heartbeat(to: MemberId, message: PeerMessage): void {
     const address = this.#addressOf(to);
     if (address !== undefined) this.#effects.push({ kind: "send", to, address, path: "peer", message });
-  }
-
-  gossip(to: MemberId, message: GossipMessage): void {
-    const address = this.#addressOf(to);
-    if (address !== undefined) this.#effects.push({ kind: "send", to, address, path: "gossip", message });
   }
 
   reply(client: ClientHandle, message: ClientReply): void {

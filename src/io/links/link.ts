@@ -96,10 +96,6 @@ export interface Link {
   flush?(): void;
   /** Destroys the connection at once. `reason` is passed to `onClose`. */
   terminate(reason?: string): void;
-  /** Keeps the process alive (the default). */
-  ref(): void;
-  /** Lets the process exit while the link is open. */
-  unref(): void;
 }
 
 /** A link's callbacks. None of them may throw. */

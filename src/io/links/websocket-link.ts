@@ -260,14 +260,6 @@ export class WebSocketLink implements Link, Writer {
     this.#parts.webSocket.terminate();
   }
 
-  ref(): void {
-    this.#parts.socket.ref();
-  }
-
-  unref(): void {
-    this.#parts.socket.unref();
-  }
-
   /** Sends the queued messages, in as many frames as needed. */
   flush(): void {
     this.#isFlushDue = false;

@@ -57,12 +57,7 @@ export function localFailure(code: Failure["code"], message: string): Failure {
   return { kind: "failed", id: 0, code, message, applied: "no", elsewhere: false };
 }
 
-/** Whether an operation failed because the cluster did not answer it by its deadline. */
-export function isOutage({ code }: Failure): boolean {
-  return code === "ERR_NO_QUORUM" || code === "ERR_TIMEOUT" || code === "ERR_CLOSED";
-}
-
-/** Whether the reply reports an {@link isOutage} failure. */
+/** Whether the reply reports that the cluster did not answer an operation by its deadline. */
 export function isOutageReply(reply: unknown): boolean {
   return reply instanceof ErrorReply && reply.facts.outage !== undefined;
 }
@@ -78,12 +73,10 @@ export function notRunAfter(reply: unknown): Failure {
 
 /** Converts a failed cache operation into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
-  const isUncertain = failure.applied === "maybe";
-  const appliedNote = isUncertain ? "; the write may have been applied" : "";
-  const noted = (text: string): ErrorReply =>
-    new ErrorReply(text + appliedNote, { isUncertain, aborts: true });
+  const appliedNote = failure.applied === "maybe" ? "; the write may have been applied" : "";
+  const noted = (text: string): ErrorReply => new ErrorReply(text + appliedNote, { aborts: true });
   const timeout = (text: string): ErrorReply =>
-    new ErrorReply(`TIMEOUT ${text}${appliedNote}`, { outage: "TIMEOUT", isUncertain, aborts: true });
+    new ErrorReply(`TIMEOUT ${text}${appliedNote}`, { outage: "TIMEOUT", aborts: true });
   const refusal = (outage: "NOREPLICAS" | "CLUSTERDOWN", text: string): ErrorReply =>
     new ErrorReply(`${outage} ${text}`, { outage, aborts: true });
   switch (failure.code) {

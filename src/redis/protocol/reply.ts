@@ -15,8 +15,6 @@ export class Simple {
 export interface ErrorFacts {
   /** Set if the cluster did not answer, to the error's first word. */
   readonly outage?: "NOREPLICAS" | "CLUSTERDOWN" | "TIMEOUT";
-  /** Whether the error leaves open if its write took effect. */
-  readonly isUncertain?: boolean;
   /**
    * Whether Redis would have run the command, which here met a limit or an outage. No library expects such an
    * error among its replies, so a transaction or script that meets one commits nothing.

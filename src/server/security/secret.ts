@@ -24,12 +24,7 @@ export class Secret {
     this.#texts = texts;
   }
 
-  /** Returns the active secret, for authentication only. Never print it. */
-  reveal(): string {
-    return this.#texts[0]!;
-  }
-
-  /** Returns all accepted secrets, the active one first. */
+  /** Returns all accepted secrets, the active one first. Never print them. */
   ring(): SecretList {
     return this.#texts;
   }

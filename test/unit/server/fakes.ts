@@ -207,9 +207,6 @@ export class FakeLink implements Link {
     this.closeReason = reason;
     this.#handlers?.onClose(reason);
   }
-
-  ref(): void {}
-  unref(): void {}
 }
 
 const member = "n2" as MemberId;

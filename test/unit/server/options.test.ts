@@ -204,7 +204,7 @@ describe("resolveNodeOptions", () => {
       expect(shown).not.toContain(SECRET);
       expect(shown).not.toContain("the private key");
     }
-    expect(options.secret?.reveal()).toBe(SECRET);
+    expect(options.secret?.ring()).toEqual([SECRET]);
     expect(options.tls).toHaveProperty("key", "the private key");
     expect(refusal({ secret: "too short 1234" }).message).not.toContain("too short 1234");
     expect(refusal({ secret: { text: SECRET } as never }).message).not.toContain(SECRET);

@@ -944,19 +944,6 @@ describe("a link", () => {
 
     await vi.waitFor(() => expect(acceptor.ends[0]!.closes).toEqual(["closed"]), 5_000);
   });
-
-  test("keeps the process alive except after unref", async () => {
-    const sockets = () => process.getActiveResourcesInfo().filter((name) => name === "TCPSocketWrap").length;
-    const acceptor = await startAcceptor();
-    const near = await dial(acceptor.address);
-    const before = sockets();
-
-    near.link!.unref();
-    const without = sockets();
-    near.link!.ref();
-
-    expect([without, sockets()]).toEqual([before - 1, before]);
-  });
 });
 
 function messagesOf(frame: Uint8Array, from: "node" | "client" = "node"): readonly Message[] {
