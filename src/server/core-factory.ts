@@ -1,21 +1,16 @@
 // Builds a node's core (its I/O-free state machine) and its store from the node's options.
 
 import { randomBytes } from "node:crypto";
-import type { Hashes } from "../base/hashing/hash.ts";
 import { Prng } from "../base/hashing/prng.ts";
 import type { NodeCorePorts } from "../core/node/components.ts";
 import { type NodeCoreOptions, resolveNodeCoreOptions } from "../core/options.ts";
 import { machineZoneOf } from "../core/ring/fault-domains.ts";
 import { ChangeLog } from "../core/store/change-log.ts";
 import { type StoreWatch, watchBoth } from "../core/store/store.ts";
-import type { NodeLogger } from "./observability/logger.ts";
 import { collectionBytesMaxOf, type ResolvedNodeOptions } from "./options.ts";
-import type { RestoredStore } from "./restored-store.ts";
+import type { RestoredStore, SnapshotsSetup } from "./restored-store.ts";
 
-export interface CoreSetup {
-  readonly options: ResolvedNodeOptions;
-  readonly hashes: Hashes;
-  readonly logger: NodeLogger;
+export interface CoreSetup extends SnapshotsSetup {
   readonly restored: RestoredStore;
 }
 

@@ -35,7 +35,8 @@ import type { SegmentStoreOptions } from "../core/store/segment-store-options.ts
 import { EVICTION_POLICIES, type EvictionPolicy } from "../core/store/store.ts";
 import { isPem } from "../io/security/pem.ts";
 import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";
-import { resolveSecret, type Secret } from "./security/secret.ts";
+import type { CredentialOptions } from "./security/credentials.ts";
+import { resolveSecret } from "./security/secret.ts";
 import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.ts";
 
 export const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
@@ -205,7 +206,7 @@ export interface NodeOptions {
 }
 
 /** {@link NodeOptions} with all defaults applied and all strings parsed. */
-export interface ResolvedNodeOptions {
+export interface ResolvedNodeOptions extends CredentialOptions {
   readonly name: MemberId;
   readonly listen: Address;
   /** `undefined` to advertise the listen address. Port 0 stands for the bound port. */
@@ -228,10 +229,6 @@ export interface ResolvedNodeOptions {
   readonly redisRedirects: boolean;
   readonly redisUnordered: boolean;
   readonly eviction: EvictionPolicy;
-  readonly secret: Secret | undefined;
-  readonly secretFile: string | undefined;
-  readonly usersFile: string | undefined;
-  readonly tls: NodeTls | NodeTlsFiles | undefined;
   readonly valueBytesMax: number;
   /** The snapshot folder; `undefined` when persistence is off. */
   readonly data: string | undefined;

@@ -2,7 +2,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { sleep } from "../../io/time/real-timers.ts";
-import { isClusterRefusal } from "../../server/links/seed-discovery.ts";
+import { isClusterRefusal, isRefusal } from "../../server/links/seed-discovery.ts";
 import type { RunningServer } from "../../server/node.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { LocalNodeRegistry } from "./local-node-registry.ts";
@@ -56,8 +56,6 @@ export async function joinCluster(options: NodeOptions, plan: JoinPlan): Promise
 /** Returns an error if a live cluster or every seed rejected this node. Only other options can fix that. */
 function refusalOf(all: readonly Error[]): CacheError | undefined {
   const errors = all.some(isClusterRefusal) ? all.filter(isClusterRefusal) : all;
-  const isRefusal = (error: Error): error is CacheError =>
-    error instanceof CacheError && (error.code === "ERR_UNAUTHORIZED" || error.code === "ERR_PROTOCOL");
   if (!errors.every(isRefusal) || errors[0] === undefined) return undefined;
   const reasons = errors.map(({ message }) => message).join("; ");
   return new CacheError(errors[0].code, `The cluster refuses this process's node: ${reasons}`, {

@@ -6,25 +6,12 @@
 import type { Grants } from "../../base/connection/acl-grants.ts";
 import type { Message, Path } from "../../core/messages/message.ts";
 import type { LastRun } from "../../core/shared/warm-start.ts";
-import type { ClusterStanding } from "../../core/state-machine.ts";
+import type { Identity } from "../../wire/handshake.ts";
 import type { LinkLimits } from "../../wire/limits.ts";
 import type { SecretBytes, SecretList } from "../security/auth-proofs.ts";
 
 /** The identity that this process presents to its peer in the handshake. */
-export interface LocalIdentity {
-  readonly role: "client" | "node";
-  /** The cluster's name. A client may pass "" to accept any cluster. */
-  readonly clusterName: string;
-  /** The cluster ID; "" while it is unknown, in which case any cluster is accepted. */
-  readonly clusterId: string;
-  /** A node's member id; "" for a client. */
-  readonly id: string;
-  /** The node's generation, which grows with each restart; 0 for a client. */
-  readonly generation: number;
-  /** The node's advertised `host:port`; "" for a client. */
-  readonly address: string;
-  /** The client's ID, a positive safe integer; 0 for a node. */
-  readonly clientId: number;
+export interface LocalIdentity extends Omit<Identity, "ring"> {
   /** The cluster's replication factor; 0 for a client. */
   readonly replicas: number;
   /** Whether the node has loaded a snapshot. @default false */
@@ -33,8 +20,6 @@ export interface LocalIdentity {
   readonly lastRun?: LastRun | undefined;
   /** Whether clients must send every write to a coordinator, which checks it against the memory quota. */
   readonly needsAdmission?: boolean;
-  /** What a node says about its cluster, in case the peer is in another one. */
-  readonly standing?: ClusterStanding | undefined;
   /** Whether a command opens the link to read one of the node's HTTP pages. @default false */
   readonly isForPage?: boolean;
 }

@@ -219,7 +219,8 @@ export function isClusterRefusal(error: Error): boolean {
   return error instanceof CacheError && error.details.refusedBy !== undefined;
 }
 
-function isRefusal(error: Error): error is CacheError {
+/** Whether a seed has refused this node for its credentials, release or cluster. */
+export function isRefusal(error: Error): error is CacheError {
   return error instanceof CacheError && (error.code === "ERR_UNAUTHORIZED" || error.code === "ERR_PROTOCOL");
 }
 

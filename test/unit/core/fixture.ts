@@ -102,7 +102,6 @@ export function makeFixture(
     newcomerIds: () => [],
     ring,
     isUsable: (member) => usable.has(member),
-    isResponsive: (member) => usable.has(member),
     mayBeInSync: () => true,
     mayBeBypassed: () => change.mayBeBypassed,
     isDown: (member) => change.ended.includes(member),

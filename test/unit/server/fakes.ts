@@ -69,7 +69,6 @@ export class ScriptedCore implements Machine<Input, Effect> {
     ring: undefined,
     previousRing: undefined,
     isUsable: () => true,
-    isResponsive: () => true,
     mayBeInSync: () => true,
     mayBeBypassed: () => false,
     isDown: () => false,

@@ -21,7 +21,6 @@ describe("ClusterMap", async () => {
     ring,
     previousRing: undefined,
     isUsable: (member) => !down.has(member),
-    isResponsive: (member) => !down.has(member),
     mayBeInSync: () => true,
     mayBeBypassed: () => false,
     isDown: () => false,
