@@ -11,6 +11,7 @@ import { link, readFile, rename, rm, stat, utimes, writeFile } from "node:fs/pro
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { identifyProcessAsync, processStateAsync } from "../io/os/os-process.ts";
+import { unlessMissing } from "../io/os/system-files.ts";
 import { wallMs } from "../io/time/clock.ts";
 import { clearInterval, setInterval, sleep } from "../io/time/real-timers.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
@@ -155,15 +156,7 @@ function describe(owner: Owner | undefined): string {
 
 /** Identifies the machine or container that this process runs in, by host name and PID namespace. */
 function machine(): string {
-  return `${hostname()} ${namespace()}`;
-}
-
-function namespace(): string {
-  try {
-    return readlinkSync("/proc/self/ns/pid");
-  } catch {
-    return "-";
-  }
+  return `${hostname()} ${unlessMissing(() => readlinkSync("/proc/self/ns/pid")) ?? "-"}`;
 }
 
 function parseOwner(text: string): Owner | undefined {

@@ -48,17 +48,13 @@ export class SnapshotReader {
   readonly file: string;
   readonly head: SnapshotHead;
   readonly #handle: SnapshotInput;
-  readonly #frames: FrameReader;
-  readonly #end: SnapshotEnd;
-  readonly #rules: readonly InvalidationRules[];
+  readonly #opened: Opened;
 
-  private constructor(file: string, handle: SnapshotInput, parts: Opened) {
-    this.#rules = parts.rules;
+  private constructor(file: string, handle: SnapshotInput, opened: Opened) {
     this.file = file;
+    this.head = opened.head;
     this.#handle = handle;
-    this.head = parts.head;
-    this.#frames = parts.frames;
-    this.#end = parts.end;
+    this.#opened = opened;
   }
 
   /** @throws {DamagedSnapshot} when the file is invalid or truncated; {NewerFormat} for a newer format */
@@ -73,7 +69,7 @@ export class SnapshotReader {
   }
 
   get entryCount(): number {
-    return this.#end.entries;
+    return this.#opened.end.entries;
   }
 
   /**
@@ -81,20 +77,20 @@ export class SnapshotReader {
    * node's clock cannot be trusted until it has been compared with the other nodes' clocks.
    */
   async load(store: Store): Promise<Loaded> {
-    const rules = this.#rules;
+    const { rules, frames, end } = this.#opened;
     for (const each of rules) store.invalidate(each);
     const loader = new SlotLoader(store, { writtenMs: this.head.wallMs, loadedMs: readNow().wallMs });
     for await (const piece of this.pieces()) loader.take(piece);
     const { entries, preparedKeys, shortage } = loader;
     const bytes = (await this.#handle.stat()).size;
-    const slotsDamaged = loader.finish(this.#frames.at >= this.#end.rulesAt);
+    const slotsDamaged = loader.finish(frames.at >= end.rulesAt);
     return { head: this.head, rules, preparedKeys, entries, bytes, slotsDamaged, shortage };
   }
 
   /** Yields the content of each hash slot frame in file order. Stops where the file becomes unreadable. */
   async *pieces(): AsyncGenerator<SlotPiece | SlotUses | DamagedPiece, void> {
-    const frames = this.#frames;
-    while (frames.at < this.#end.rulesAt) {
+    const { frames, end } = this.#opened;
+    while (frames.at < end.rulesAt) {
       const frame = await frames.next().catch(ignoreDamage);
       if (frame === undefined) return;
       if (frame.header.kind === FRAME.slot) yield pieceOf(frame);

@@ -5,6 +5,7 @@
 //   version  slot 2, hash 4, version 8, origin 4
 
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { viewOf } from "../collections/collection-format.ts";
 import type { HashedVersion } from "../store/store.ts";
 
 export const PACKED_KEY_BYTES = 6;
@@ -83,8 +84,4 @@ export function unpackVersions(bytes: Uint8Array): HashedVersion[] {
 
 function slotAt(view: DataView, at: number): Slot {
   return (view.getUint16(at, true) % SLOT_COUNT) as Slot;
-}
-
-function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
