@@ -3,7 +3,6 @@
 
 import { CacheError } from "../base/errors.ts";
 import type { NodeStatus } from "../core/status.ts";
-import { CONNECTION_LIMITS } from "../io/flow-control/connection-limits.ts";
 import { type RawRequest, type ResponseHead, sendGet } from "../io/network/raw-http.ts";
 import { secretList } from "../io/security/auth-proofs.ts";
 import { answerChallenge, CHALLENGE_HEADER } from "../io/security/http-proof.ts";
@@ -73,7 +72,7 @@ async function getOverLink(
     if (!(error instanceof CacheError)) throw error;
     const body = String(error.details.reason);
     if (error.code === "ERR_UNAUTHORIZED") return { status: 401, body };
-    if (body === CONNECTION_LIMITS["back-off"]) return { status: 429, body };
+    if (error.details.limit === "back-off") return { status: 429, body };
     throw error;
   }
 }
@@ -118,7 +117,7 @@ export async function fetchNodeStatus(address: string, options: NodeHttpOptions 
   if (status === 401) {
     throw new Error(`${address}: requires the cluster's secret (--secret-file or RINGHOLD_SECRET)`);
   }
-  if (status === 429) throw new Error(`${address}: ${CONNECTION_LIMITS["back-off"]}`);
+  if (status === 429) throw new Error(`${address}: ${body.trim()}`);
   if (status !== 200) throw new Error(`${address}: answered /status with HTTP ${status}`);
   try {
     return JSON.parse(body) as NodeStatus;

@@ -8,6 +8,7 @@ import { CacheError, type ErrorCode } from "../../base/errors.ts";
 import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../../wire/limits.ts";
 import {
   CONNECTION_LIMITS,
+  type ConnectionLimit,
   isConnectionLimit,
   LIMIT_HEADER,
   OPERATOR_HEADER,
@@ -53,9 +54,9 @@ export function refusalDelayMs(): number {
 /**
  * Opens a link (an authenticated WebSocket connection) to a node.
  *
- * @throws {CacheError} ERR_UNREACHABLE on a timeout, an unknown name or a refused connection;
- * ERR_UNAUTHORIZED for a wrong or missing secret or a rejected certificate; ERR_PROTOCOL when the peer is not
- * a node of this cluster, or is this node itself; ERR_CLOSED when aborted
+ * @throws {CacheError} ERR_UNREACHABLE on a timeout, an unknown name, a refused connection, or at the node's
+ * `details.limit`; ERR_UNAUTHORIZED for a wrong or missing secret or a rejected certificate; ERR_PROTOCOL
+ * when the peer is not a node of this cluster, or is this node itself; ERR_CLOSED when aborted
  */
 export function dialLink(options: DialOptions): Promise<Link> {
   if (isUnknownAddress(options.address))
@@ -109,7 +110,7 @@ class Dial {
     const isUnavailable = status >= 502 && status <= 504;
     if (this.#upgrade.isAcceptedBy(head)) this.#greet(head);
     else if (fault !== undefined) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(fault));
-    else if (isConnectionLimit(limit)) this.#fail("ERR_UNREACHABLE", CONNECTION_LIMITS[limit]);
+    else if (isConnectionLimit(limit)) this.#fail("ERR_UNREACHABLE", CONNECTION_LIMITS[limit], { limit });
     else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
     else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status}: ${NO_WEBSOCKET}`);
   }
@@ -158,7 +159,7 @@ class Dial {
   readonly #onError = (error: Error): void => {
     const { code, problem } = classify(error);
     const mayWantTls = this.#options.tls === undefined && systemCode(error) === "ECONNRESET";
-    this.#fail(code, mayWantTls ? `${problem}: ${MAY_WANT_TLS}` : problem, error);
+    this.#fail(code, mayWantTls ? `${problem}: ${MAY_WANT_TLS}` : problem, { cause: error });
   };
 
   readonly #onClose = (code: number): void => {
@@ -201,11 +202,15 @@ class Dial {
     this.#settle.resolve(link);
   }
 
-  #fail(code: ErrorCode, problem: string, cause?: Error): void {
+  #fail(
+    code: ErrorCode,
+    problem: string,
+    { cause, ...more }: { readonly cause?: Error; readonly limit?: ConnectionLimit } = {},
+  ): void {
     if (this.#isSettled) return;
     this.#finish();
     const { address, path } = this.#options;
-    const details = { address, path, reason: problem };
+    const details = { address, path, reason: problem, ...more };
     const message = `Cannot open a /${path} link to ${address}: ${problem}`;
     // The dial is already marked as finished, so the events that this causes are ignored.
     this.#socket.destroy();
