@@ -9,6 +9,7 @@
 
 import { queueMicrotask, setImmediate } from "../../io/time/real-timers.ts";
 import { requestBytes } from "../core/flow-control/link-load.ts";
+import type { Waiter } from "../driver/waiters.ts";
 import type { OrderedCall } from "./ordered-call.ts";
 import { PacedCalls, type Pacer } from "./paced-calls.ts";
 
@@ -17,6 +18,15 @@ const ORDINARY_CALLS_MAX = 256;
 const ORDINARY_BYTES_MAX = 8 * 2 ** 20;
 /** Beside this many bursts, none begins. That bounds a backlog which grows too slowly to be shed. */
 const BURSTS_MAX = 256;
+
+/** The requests that one call makes one after another. Once one is in a burst, so are the rest. */
+export interface CallChain {
+  last: OrderedCall | undefined;
+}
+
+export interface ChainedWaiter extends Waiter {
+  readonly chain?: CallChain | undefined;
+}
 
 export class Bursts {
   readonly #pacer: Pacer;
@@ -35,6 +45,7 @@ export class Bursts {
 
   /** Records a new call that has its place in the order. Returns true if a burst will start it later. */
   maybeHold(call: OrderedCall): boolean {
+    if (maybeFollow(call)) return false;
     const channel = channelOf(call);
     const before = channel === undefined ? undefined : this.#holders.get(channel);
     const burst = before?.isHolding ? before : call.hasDefaultTimeout ? this.#burstOf(call) : undefined;
@@ -89,6 +100,18 @@ export class Bursts {
     this.#first.length = this.#bytes = 0;
     if (this.#pacer.held === 0) this.#holders.clear();
   };
+}
+
+/** Adds a further request of a call to that call's burst. It does not wait behind the calls that are held. */
+function maybeFollow(call: OrderedCall): boolean {
+  const { chain }: ChainedWaiter = call.caller;
+  if (chain === undefined) return false;
+  const burst = chain.last?.set;
+  chain.last = call;
+  if (!(burst instanceof PacedCalls)) return false;
+  call.hasDefaultTimeout = true;
+  burst.include(call);
+  return true;
 }
 
 function channelOf({ step }: OrderedCall): string | undefined {

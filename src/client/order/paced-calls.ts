@@ -5,6 +5,7 @@
 // An explicit timeout covers them all. Otherwise an idle timeout applies: each answer extends the deadline of
 // the others, and it does not run while they wait in a queue that moves, or while this process is paused.
 
+import { isLongPoll } from "../core/requests/attempts.ts";
 import { BLOCKED_MS } from "../core/requests/queued-calls.ts";
 import type { ClientDriver } from "../driver/client-driver.ts";
 import type { CallResult } from "../driver/waiters.ts";
@@ -181,7 +182,7 @@ export class PacedCalls implements CallSet {
     else if (call.pacing === "launched") this.#inFlight--;
     else if (call.pacing === "stalled") this.#stalled--;
     this.#unsettled--;
-    if (result !== undefined && !(result instanceof Error && isTransient(result))) {
+    if (result !== undefined && isProgress(call, result)) {
       this.#progressMs = ports.driver.nowMs();
       ports.progressed(call, this.#progressMs);
       this.review(this.#progressMs, 0);
@@ -275,4 +276,10 @@ export class PacedCalls implements CallSet {
     this.#held.length = this.#next = 0;
     this.#release?.();
   }
+}
+
+/** A long poll is answered whether or not anything moves. */
+function isProgress({ step }: OrderedCall, result: CallResult): boolean {
+  if (result instanceof Error) return !isTransient(result);
+  return step.kind !== "unordered" || !isLongPoll(step.request);
 }

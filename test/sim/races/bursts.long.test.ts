@@ -68,6 +68,24 @@ describe("a burst that takes longer than the timeout succeeds", () => {
     expect(loads).toBe(COUNT);
   });
 
+  test("with getOrSet, which loads under a lease although single claims take over a second", async () => {
+    const { world, own } = await startScene();
+    const processors = new Processors(world.queue, 2, SLOWNESS / 4);
+    world.connections.processors = processors;
+    world.queue.after(300, () => {
+      processors.runQueueMs = (process) =>
+        process instanceof SimulatedApplication || world.nowMs > endMs ? 0 : 150;
+    });
+    const endMs = world.nowMs + 3_300;
+
+    const { loadsAlone } = await own(async (cache) => {
+      await Promise.all(times(COUNT / 2, (n) => cache.getOrSet(`k${n}`, () => n)));
+      return cache.stats();
+    });
+
+    expect(loadsAlone).toBe(0);
+  });
+
   test("with locks whose lease is shorter than their wait in the burst", async () => {
     const { own } = await startSlowScene();
 

@@ -47,7 +47,7 @@ export class GetOrSet {
       const { common, complete } = this.#resolve(load, given);
       const run = async (context: LoadContext<unknown>): Promise<LoadedValue> =>
         complete(await runLoad(() => load({ ...context, key } as LoadContext<T>), context.signal));
-      const plan: LoadPlan = { key: name, load: run, ...common };
+      const plan: LoadPlan = { key: name, load: run, chain: { last: undefined }, ...common };
       if (this.#context.driver.isClosed) await this.#context.rejectClosed();
       const isNear = this.#reads.isNear(this.#entryGet, given);
       const limits = {

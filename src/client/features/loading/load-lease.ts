@@ -64,19 +64,20 @@ export async function claimUntilDecided(
   { signal, untilMs, onAsking }: Claimant,
 ): Promise<Claimed | CacheError | undefined> {
   const { nowMs } = ports;
+  const { key, tags, isPatient = false, bulk, chain } = plan;
   let waitMs = 0;
   let refusals = 0;
   // Only a wait for another client's load restarts the timeout.
   let timeoutMs = plan.timeoutMs - (plan.spentMs ?? 0);
   while (!signal.aborted && timeoutMs > 0) {
-    const endTurn = waitMs > 0 && plan.bulk !== undefined ? await plan.bulk.turnToPoll() : undefined;
+    const endTurn = waitMs > 0 && bulk !== undefined ? await bulk.turnToPoll() : undefined;
     if (signal.aborted) return void endTurn?.();
     const askedMs = nowMs();
     const isTakeover = askedMs >= untilMs;
     onAsking();
     const claimed = await claimOnce(
       ports,
-      { key: plan.key, tags: plan.tags, timeoutMs, isPatient: plan.isPatient === true, bulk: plan.bulk },
+      { key, tags, timeoutMs, isPatient, bulk, chain },
       {
         isEarly: isTakeover,
         waitMs: isTakeover ? 1 : waitMs,

@@ -7,6 +7,7 @@ import type { CallReply, CallRequest } from "../../core/contract/state-machine-t
 import type { KeepPlan } from "../../driver/client-settings.ts";
 import type { InFlightWork } from "../../driver/in-flight-work.ts";
 import type { NearHit } from "../../driver/near-layer.ts";
+import type { CallChain } from "../../order/bursts.ts";
 import type { BulkRequests } from "./bulk-requests.ts";
 
 /** The argument that `getOrSet` passes to the application's `load` function. */
@@ -67,6 +68,8 @@ export interface ListPlan extends CallPlan {
 
 export interface LoadPlan extends CallPlan {
   readonly key: string;
+  /** Keeps the read and the claims of a single call in one burst. */
+  readonly chain?: CallChain | undefined;
   /** How much of `timeoutMs` the call has used up. With all, the cache is not asked again. @default 0 */
   readonly spentMs?: number;
   /**
@@ -93,7 +96,7 @@ export interface Grace {
   loading(key: string): (storable: Storable | undefined) => void;
 }
 
-export type ClaimPlan = Pick<LoadPlan, "key" | "tags" | "timeoutMs" | "isPatient" | "bulk">;
+export type ClaimPlan = Pick<LoadPlan, "key" | "tags" | "timeoutMs" | "isPatient" | "bulk" | "chain">;
 
 export interface LoadOrigin {
   readonly plan: LoadPlan;

@@ -21,18 +21,19 @@ import { unlessAborted } from "../../../io/time/abort-signals.ts";
 import { clearTimeout, nextTurn, setTimeout } from "../../../io/time/real-timers.ts";
 import type { CallContext } from "../../calls/call-context.ts";
 import { traceFailure } from "../../calls/diagnostics.ts";
-import type { CallRequest, GetOptions } from "../../core/contract/state-machine-types.ts";
+import type { CallReply, CallRequest, GetOptions } from "../../core/contract/state-machine-types.ts";
 import type { Step } from "../../core/order/step.ts";
 import { closedError } from "../../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../../driver/client-driver.ts";
 import type { NearHit } from "../../driver/near-layer.ts";
-import { type Scheduling, SingleWaiter } from "../../driver/waiters.ts";
+import type { Scheduling } from "../../driver/waiters.ts";
+import type { ChainedWaiter } from "../../order/bursts.ts";
 import type { OrderedCalls } from "../../order/ordered-calls.ts";
 import type { Decode } from "../../values/value-codec.ts";
 import { BulkRequests, type BulkRunner } from "./bulk-requests.ts";
 import { encodeLoaded, NOTHING } from "./encode-loaded.ts";
 import { Loader } from "./loader.ts";
-import type { CallPlan, Copy, Grace, ListPlan, LoadPlan } from "./loader-types.ts";
+import type { CallPlan, ClaimPlan, Copy, Grace, ListPlan, LoadPlan } from "./loader-types.ts";
 import { ReplicaOutages } from "./replica-outages.ts";
 
 interface ReadLimits {
@@ -70,7 +71,6 @@ const URGENT: Scheduling = Object.freeze({ priority: "urgent", isPatient: true, 
  * and need the rest if it cannot succeed. With half, a paused node would make it fail.
  */
 const STORE_SHARE = 0.75;
-const SUB_CALL = Object.freeze({ isSubCall: true });
 /** Error codes that mean the cache did not answer within the caller's timeout. */
 const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
 
@@ -119,17 +119,11 @@ export class ReadThrough {
     this.#loader = new Loader({
       call: async (request, plan) => {
         const askedMs = driver.nowMs();
-        const { timeoutMs, isPatient } = plan;
         const step = stepOf(request, plan.tags ?? []);
-        // A burst would give a whole timeout to a claim whose read has spent most of it.
-        const hasDefaultTimeout =
-          isPatient && step.kind === "claim" && 2 * timeoutMs >= driver.options.timeoutMs;
-        const own =
-          request.kind === "write" ? urgent : { timeoutMs, hasDefaultTimeout, isPatient, isSubCall: true };
-        const sender = (step.kind === "unordered" ? undefined : plan.bulk) ?? order;
-        const reply = await sender.call(step, own).catch((error: unknown) => {
+        const sent = step.kind === "write" ? (plan.bulk ?? order).call(step, urgent) : this.#send(step, plan);
+        const reply = await sent.catch((error: unknown) => {
           // A node that refuses a claim at once still serves hits.
-          if (request.kind === "claim" && isOutage(error) && driver.nowMs() - askedMs >= timeoutMs / 2)
+          if (request.kind === "claim" && isOutage(error) && driver.nowMs() - askedMs >= plan.timeoutMs / 2)
             void this.#outages.suspect(request.key);
           if (request.kind === "write") traceFailure({ operation: "store", key: request.key }, error);
           throw error;
@@ -350,19 +344,29 @@ export class ReadThrough {
   }
 
   async #read(plan: LoadPlan, get: GetOptions): Promise<GetReply | CacheError> {
-    const { key, timeoutMs, isPatient: hasDefaultTimeout, bulk } = plan;
+    const { key } = plan;
     const step = { kind: "get", key, get, select: undefined } as const;
-    const result = await (bulk?.call(step, plan).catch((error: unknown) => error) ??
-      new Promise((resolve) =>
-        this.#order.start(
-          step,
-          { timeoutMs, hasDefaultTimeout },
-          new SingleWaiter(resolve, resolve, SUB_CALL),
-        ),
-      ));
-    const reply = this.#noteRead(key, result);
+    const reply = this.#noteRead(key, await this.#send(step, plan).catch((error: unknown) => error));
     if (!(reply instanceof CacheError)) this.#recordExpiry(key, reply);
     return reply;
+  }
+
+  /** Sends a read or a claim. */
+  #send(step: Step, plan: ClaimPlan): Promise<CallReply> {
+    const { timeoutMs, isPatient, bulk, chain } = plan;
+    if (bulk !== undefined && step.kind !== "unordered") return bulk.call(step, plan);
+    // A burst would give a whole timeout to a claim whose read has spent most of it.
+    const hasDefaultTimeout =
+      isPatient && step.kind !== "unordered" && 2 * timeoutMs >= this.#driver.options.timeoutMs;
+    return new Promise((resolve, reject) => {
+      const caller: ChainedWaiter = {
+        isSubCall: true,
+        isPatient: isPatient && step.kind !== "get",
+        chain,
+        settle: (result) => (result instanceof Error ? reject(result) : resolve(result)),
+      };
+      this.#order.start(step, { timeoutMs, hasDefaultTimeout }, caller);
+    });
   }
 
   /** Returns the result of a read. Throws only an error that must not make the caller load the value. */
