@@ -146,7 +146,8 @@ test.each([
 
     expect(joining().commit(stepMs - 1, settlingMs)).toBe("");
     expect(joining().commit(stepMs, settlingMs)).not.toBe("");
-    expect(afterFirstStep().commit(500, settlingMs), "with leaving members").not.toBe("");
+    expect(afterFirstStep().commit(stepMs - 1, settlingMs), "with leaving members").toBe("");
+    expect(afterFirstStep().commit(stepMs, settlingMs), "with leaving members").not.toBe("");
   },
 );
 
