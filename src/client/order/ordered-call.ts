@@ -61,6 +61,8 @@ export class OrderedCall implements Waiter {
   callId = 0;
   /** Whether an earlier call has used up some of its timeout. */
   hasWaited = false;
+  /** Whether the call before it has waited for its key, and then timed out. */
+  followsTimeout = false;
   /** Its place in `WaitingCalls`; -1 if it is not there. */
   waitingIndex = -1;
   /** `undefined` for a read that has not waited: its timeout starts with its batch. */

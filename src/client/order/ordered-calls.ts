@@ -42,6 +42,12 @@ import { WaitingCalls } from "./waiting-calls.ts";
 /** The most calls that wait for earlier ones, or in a burst. Further calls fail with ERR_OVERLOADED. */
 const WAITING_MAX = 1_000_000;
 
+/**
+ * Load shedding for a key whose calls go one by one. In a lasting backlog each would start just before its
+ * deadline, and all would fail. So after a timeout, the writes with less than this share left fail at once.
+ */
+const TIME_LEFT_SHARE_MIN = 1 / 4;
+
 export interface OrderLimits extends Scheduling {
   readonly timeoutMs: number;
   /** Whether the user has set no timeout, so that the call may join a burst. @default false */
@@ -243,6 +249,13 @@ export class OrderedCalls {
       void this.#runGroup(group);
       return;
     }
+    if (call.followsTimeout && call.isWrite && !isRemoval(call.step) && call.ticket.after !== undefined) {
+      const leftMs = this.#waiting.deadlineOf(call) - this.#driver.nowMs();
+      if (leftMs < TIME_LEFT_SHARE_MIN * call.timeoutMs) {
+        this.#expire(call, call.timeoutMs - leftMs);
+        return;
+      }
+    }
     call.phase = "sent";
     if (call.task === undefined) this.#sender.send(call, call.step);
     else void this.#runTask(call, call.task);
@@ -358,7 +371,7 @@ export class OrderedCalls {
     };
   }
 
-  #expire(call: OrderedCall): void {
+  #expire(call: OrderedCall, waitedMs = call.timeoutMs): void {
     const { core } = this.#driver;
     core.troubleCounts.timeouts++;
     const isCombined = call.phase === "combined";
@@ -369,7 +382,7 @@ export class OrderedCalls {
       : call.pacing === "held"
         ? "never sent, because the calls before it got no answer"
         : "it waited for an earlier call of this client that concerns the same key";
-    const message = `Timed out after ${Math.round(call.timeoutMs)} ms (${cause})`;
+    const message = `Timed out after ${Math.round(waitedMs)} ms (${cause})`;
     const expired = this.#driver.firstConnection.refusal() ?? cacheErrorWithoutStack(code, message);
     const error = withApplied(expired, call.isWrite ? applied : undefined);
     if (isRemoval(call.step)) {
@@ -393,6 +406,9 @@ export class OrderedCalls {
       void this.#endAfter(pauseMs, call, result);
       return;
     }
+    const { after } = call.ticket;
+    if (after !== undefined && call.hasWaited && result instanceof CacheError)
+      after.call.followsTimeout = result.code === "ERR_TIMEOUT";
     this.#order.leave(call.ticket);
     this.#settle(call, result, address);
   }
