@@ -25,6 +25,7 @@ import type {
   Decide,
   DecidedOperation,
   HeldVersion,
+  KnownWrite,
   ReadReplicaReply,
   RememberedOperation,
   RepeatedOperation,
@@ -512,4 +513,7 @@ export const departedBoot = struct<DepartedBoot>({
   outForMs: count,
 });
 export const digest = struct<SlotDigest>({ sum: count, count: uint32 });
-export const known = struct<{ version: number; outcome: boolean | number }>({ version: positive, outcome });
+export const known = withResults<KnownWrite>(
+  struct<Omit<KnownWrite, "results">>({ version: positive, outcome }),
+  2,
+);

@@ -18,7 +18,6 @@ import type { Now } from "../state-machine.ts";
 import { isLive, isPrepared } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
 import { AllReplicasCheck, needsAllReplicasCheck } from "../write/all-replicas-check.ts";
-import { resultsAlone } from "../write/apply-write-batch.ts";
 import { InFlightWrites, type RunningWrite } from "../write/in-flight-writes.ts";
 import { failure, REASONS, type WriteResult } from "../write/write-result.ts";
 import type { WriteRunner } from "./write-runner.ts";
@@ -121,7 +120,7 @@ export class WriteResponder {
   #answer(running: RunningWrite, written: WriteResult, now: Now): void {
     const needsLease = written.status === "ok" && running.request.write !== "async";
     const isOutlived = needsLease && !this.#requestContext.state.hasLease(now);
-    const result = isOutlived ? LEASE_OUTLIVED : this.#withResults(running.request, written, now);
+    const result = isOutlived ? LEASE_OUTLIVED : this.#withResults(running.request, written);
     if (areInvariantsChecked()) {
       const { opClient, opSeq } = running.request;
       invariant(this.#running.find(opClient, opSeq) === running, "a write to be answered once");
@@ -146,13 +145,11 @@ export class WriteResponder {
   }
 
   /** Adds the results of a list that an earlier attempt has applied, or that needed no proposal. */
-  #withResults(request: WriteRequest, written: WriteResult, { wallMs }: Now): WriteResult {
-    const { change, write } = request;
+  #withResults(request: WriteRequest, written: WriteResult): WriteResult {
+    const { change } = request;
     if (change.type !== "list" || written.status !== "ok" || written.results !== undefined) return written;
-    const kept = this.#context.acceptor.results;
-    const results =
-      kept.find(request, Number(written.outcome)) ??
-      (write === "async" ? (kept.find(request, UNPROPOSED) ?? resultsAlone(request, wallMs)) : undefined);
+    const kept = this.#context.replica.results;
+    const results = kept.find(request, Number(written.outcome)) ?? kept.find(request, UNPROPOSED);
     return results === undefined ? RESULTS_LOST : { ...written, outcome: true, results };
   }
 

@@ -10,6 +10,7 @@ import { isPartialIntent, revisionIn } from "../store/write-intents.ts";
 import { type GossipMessage, recordsOf } from "./members.ts";
 import type { Message } from "./message.ts";
 import type { Topology, TopologyUpdate } from "./replies.ts";
+import type { Change } from "./values.ts";
 
 /** The protocol of release 0.12.0. */
 export const PROTOCOL_3 = 3;
@@ -17,6 +18,18 @@ export const PROTOCOL_3 = 3;
 /** The lowest and the highest protocol that this build speaks. */
 export const PROTOCOL_MIN = 2;
 export const PROTOCOL_MAX: number = PROTOCOL_3;
+
+/** The refusal of a list of calls. Unless it may have been applied, its client then sends them one by one. */
+export const NO_LISTS = Object.freeze({
+  code: "ERR_UNSUPPORTED",
+  message: "A node of 0.11.0 cannot apply a list of calls",
+} as const);
+
+export function isList<Request extends { readonly kind: string; readonly change?: Change }>(
+  request: Request,
+): request is Extract<Request, { kind: "write" }> {
+  return request.change?.type === "list";
+}
 
 type Additions = {
   readonly [Kind in Message["kind"]]?: true | ((message: Extract<Message, { kind: Kind }>) => boolean);
@@ -38,7 +51,7 @@ const ADDED: Additions = {
   copyReply: true,
   pageQuery: true,
   pageReply: true,
-  replicate: ({ patch }) => patch !== undefined,
+  replicate: ({ patch, results }) => patch !== undefined || results !== undefined,
   pulledSlots: ({ outcomes, deltas }) => deltas !== undefined || outcomes.includes("large"),
   promised: ({ history, entry, operations }) =>
     operations.some(({ results }) => results) ||
@@ -46,7 +59,7 @@ const ADDED: Additions = {
     history?.writes.flat().some(({ isDecided, results }) => isDecided || results) === true ||
     isPartialIntent(entry),
 
-  readReply: ({ entry }) => isPartialIntent(entry),
+  readReply: ({ entry, known }) => isPartialIntent(entry) || known?.results !== undefined,
   decide: ({ entry, basis, patch, operations }) =>
     (basis === "again" && patch !== undefined) ||
     isPartialIntent(entry) ||

@@ -4,13 +4,14 @@
 // A client has one list of a key in flight, so its next list replaces them. Beyond the bound the oldest are
 // dropped, and a retry that needs them fails as "maybe".
 
+import type { DecidedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 
 const BYTES_MAX = 16 * 1024 * 1024;
 /** What one list takes on the heap, apart from its key and results. */
 const OVERHEAD_BYTES = 400;
 
-/** Stands for the version of an `async` list, whose results only its coordinator has. */
+/** Stands for the version of an `async` list, of which a replica keeps the last results that it heard of. */
 export const UNPROPOSED = 0;
 
 type ListId = Pick<Entry, "key" | "opClient" | "opSeq">;
@@ -55,4 +56,10 @@ export class KeptResults {
     this.#bytes -= this.#lists.get(name)?.bytes ?? 0;
     this.#lists.delete(name);
   }
+}
+
+/** The operations as a node of the previous release knows them. */
+export function withoutResults(operations: readonly DecidedOperation[]): readonly DecidedOperation[] {
+  if (!operations.some(({ results }) => results)) return operations;
+  return operations.map(({ results: _, ...operation }) => operation);
 }

@@ -285,7 +285,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     isNewcomer: boolean,
     entry: or(entry, among(undefined)),
     clearedVersion: count,
-    known: or(shaped({ version: positive, outcome }), among(undefined)),
+    known: or(withResults({ version: positive, outcome }), among(undefined)),
   },
   replicate: {
     id: uint32,
@@ -359,7 +359,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     isNewcomer: boolean,
     entry: or(entry, among(undefined)),
     clearedVersion: count,
-    known: or(shaped({ version: positive, outcome }), among(undefined)),
+    known: or(withResults({ version: positive, outcome }), among(undefined)),
     refusedBy: count,
     floor: count,
     operations,
@@ -562,9 +562,14 @@ const SHAPES: Readonly<Record<string, Shape>> = {
 export function isValidMessage(message: unknown): boolean {
   if (typeof message !== "object" || message === null || !("kind" in message)) return false;
   const shape = SHAPES[String(message.kind)];
-  const name = { get: "select", read: "select", promise: "select", decide: "patch", written: "results" }[
-    String(message.kind)
-  ];
+  const name = {
+    get: "select",
+    read: "select",
+    promise: "select",
+    decide: "patch",
+    written: "results",
+    replicate: "results",
+  }[String(message.kind)];
   const part = name !== undefined && name in message ? { [name]: bytes } : {};
   const names = shaped({ tags: listOf(uint32, 1000), prefixes: listOf(text, 1000) });
   const rules = message.kind === "followed" && "invalidated" in message ? { invalidated: names } : {};
