@@ -8,9 +8,10 @@ import { slotOfKey } from "../../base/hashing/hash.ts";
 import { LIST_BYTES_MAX, LIST_CALLS_MAX } from "../../core/messages/limits.ts";
 import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { type CallList, DELETE, type ListedCall, WRITE_MODES } from "../../core/messages/values.ts";
+import { DELETE, type ListedCall, WRITE_MODES } from "../../core/messages/values.ts";
 import { isListable, listedBytes, needsRecordedResult } from "../../core/replica/compute-write-effect.ts";
 import { forbiddenCall } from "../../core/requests/permissions.ts";
+import { metadataBytesOf } from "../../core/shared/entry-metadata.ts";
 import { HEAD } from "../../core/store/value-head.ts";
 import { parseResults } from "../../core/write/list-results.ts";
 import type { EntryTags } from "../core/order/call-order.ts";
@@ -24,8 +25,9 @@ import type { OrderedCall } from "./ordered-call.ts";
 const LOST_SHARE_MAX = 1 / 4;
 /** A list yields one event. So a few waiting calls go one by one, unless they only set or count. */
 const MIXED_CALLS_MIN = 4;
+/** No node of the previous release can retry a list. Beside one, only a backlog is worth that risk. */
+const UPGRADE_CALLS_MIN = 16;
 const TAKE: ListedCall = { read: { want: "value", select: undefined }, change: DELETE, keeping: undefined };
-const NO_VALUE = new Uint8Array(0);
 
 export interface Group {
   /** The write, and the calls behind it. */
@@ -44,12 +46,16 @@ export interface GroupPorts {
 /** Returns `undefined` if the call runs by itself. */
 export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | undefined {
   const { driver, isClear, deadlineOf } = ports;
-  if (!first.isWrite || !driver.core.allSpeak(PROTOCOL_3)) return undefined;
-  const bytesMax = Math.min(LIST_BYTES_MAX, driver.core.view.valueBytesMax);
+  if (!first.isWrite) return undefined;
+  const isUpgraded = driver.core.allSpeak(PROTOCOL_3);
+  if (!isUpgraded && !driver.core.firstReplicaSpeaks(first.ticket.key, PROTOCOL_3, driver.nowMs()))
+    return undefined;
   const strength = strengthOf(first, driver);
   const calls: OrderedCall[] = [];
   const listed: ListedCall[] = [];
   let [endMs, leastMs, bytes] = [Number.POSITIVE_INFINITY, 0, 0];
+  /** The part of `bytes` that is not sent if a later call replaces the value. */
+  let replaceable = 0;
   for (let next: OrderedCall | undefined = first; next?.ticket.isWanted; next = next.ticket.after?.call) {
     const own = listedOf(next, driver.grants);
     const ownStrength = next.isWrite ? strengthOf(next, driver) : strength;
@@ -60,21 +66,22 @@ export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | unde
     const untilMs = deadlineOf(next) - LOST_SHARE_MAX * next.timeoutMs;
     if (ownStrength < strength && untilMs > deadlineOf(first)) break;
     leastMs = Math.max(leastMs, untilMs);
-    const replaced = isPlainSet(own) && isPlainSet(listed.at(-1)) ? listedBytes(listed.at(-1)!) : 0;
-    if (endMs < leastMs || bytes - replaced >= bytesMax || calls.length === LIST_CALLS_MAX) break;
-    bytes += listedBytes(own) - replaced;
+    if (replacesValue(own)) bytes -= replaceable;
+    if (!leavesValue(own)) replaceable = 0;
+    if (endMs < leastMs || bytes - replaceable >= LIST_BYTES_MAX || calls.length === LIST_CALLS_MAX) break;
+    bytes += listedBytes(own);
     if (bytes > driver.core.view.valueBytesMax) break;
+    if (isPlainSet(own)) replaceable = own.change.value.length - metadataBytesOf(own.change);
     calls.push(next);
     listed.push(own);
   }
-  if (calls.length < (isPlainSet(listed[0]) || listed.every(isCounting) ? 2 : MIXED_CALLS_MIN))
-    return undefined;
-  const list = { type: "list", calls: listed } as const;
-  return { calls, run: () => send(list, calls, ports) };
+  const usualMin = isPlainSet(listed[0]) || listed.every(isCounting) ? 2 : MIXED_CALLS_MIN;
+  if (calls.length < (isUpgraded ? usualMin : UPGRADE_CALLS_MIN)) return undefined;
+  return { calls, run: () => send(listed, calls, ports) };
 }
 
 async function send(
-  list: CallList,
+  listed: readonly ListedCall[],
   calls: readonly OrderedCall[],
   { driver, isClear, deadlineOf }: GroupPorts,
 ): Promise<readonly CallResult[]> {
@@ -106,12 +113,12 @@ async function send(
   const head = { kind: "get", key, want: "entry", select: HEAD, skipsNear: true } as const;
   const tags = (): Promise<EntryTags> =>
     (driver.call(head, limits()) as Promise<GetReply>).then(tagsIn, () => undefined);
-  const sent = list.calls.slice(0, endFor(undefined) && endFor(await tags()));
-  const change = { ...list, calls: sent.map((call, index) => withoutUnreadValue(call, sent[index + 1])) };
+  const sent = listed.slice(0, endFor(undefined) && endFor(await tags()));
+  const change = { type: "list", calls: withoutReplacedValues(sent) } as const;
   const write = WRITE_MODES[strengthOf(first, driver)];
   const reply = await driver.call({ kind: "write", key, change, write }, limits());
-  const results = reply.kind === "written" && reply.results ? parseResults(reply.results) : undefined;
-  if (results === undefined || results.length > sent.length)
+  const results = reply.kind === "written" && reply.results ? parseResults(reply.results, sent) : undefined;
+  if (results === undefined)
     throw new CacheError("ERR_PROTOCOL", "A node sent malformed results", { applied: "maybe" });
   return results.map((result) =>
     result.kind === "failed"
@@ -156,9 +163,29 @@ function isCounting({ change }: ListedCall): boolean {
   return change === undefined || change.type === "increment" || change.type === "rateLimit";
 }
 
-/** A value that the next call replaces need not be sent. */
-function withoutUnreadValue(call: ListedCall, next: ListedCall | undefined): ListedCall {
-  return isPlainSet(call) && isPlainSet(next)
-    ? { ...call, change: { ...call.change, value: NO_VALUE } }
-    : call;
+function replacesValue(call: ListedCall): boolean {
+  return call.change?.type === "delete" || isPlainSet(call);
+}
+
+/**
+ * Whether the call needs only the metadata of a value that its list has set, and cannot end the list there.
+ */
+function leavesValue({ change, keeping }: ListedCall): boolean {
+  if (change?.type === "set") return change.condition !== "none" && keeping === undefined;
+  return change === undefined || change.type === "touch" || change.type === "put";
+}
+
+/** Cuts the values that are never stored down to their metadata. `parseResults` gives them to the reads. */
+function withoutReplacedValues(listed: readonly ListedCall[]): readonly ListedCall[] {
+  const sent = [...listed];
+  let isReplaced = false;
+  for (let index = listed.length - 1; index >= 0; index--) {
+    const call = listed[index]!; // within the length
+    if (isReplaced && isPlainSet(call)) {
+      const value = call.change.value.subarray(0, metadataBytesOf(call.change));
+      sent[index] = { ...call, change: { ...call.change, value } };
+    }
+    if (!leavesValue(call)) isReplaced = replacesValue(call);
+  }
+  return sent;
 }

@@ -1,20 +1,25 @@
 // Applies a list of calls: the calls of one client that waited for their key (`client/order/call-group.ts`).
 // Each sees what the earlier ones have left, and all take effect at the instant of one version.
 //
+// The results leave out a value that an earlier call has stored or read. So a client need not send a value
+// that its list replaces, even if it reads it in between.
+//
 // A list may end early, and its client then sends the other calls again. It ends before a read whose value
 // has no room in the results, and before one that needs the version under which the list will be stored.
 
-import { NO_PAYLOAD } from "../collections/collection-format.ts";
+import { headerOf, NO_PAYLOAD } from "../collections/collection-format.ts";
 import { LIST_CALLS_MAX } from "../messages/limits.ts";
 import { type GetReply, MISS } from "../messages/replies.ts";
 import type { CallList, ListedCall } from "../messages/values.ts";
 import { freshUntil, TAGS_MAX } from "../shared/entry-metadata.ts";
 import { keptAttributes, putKeepingTtl } from "../shared/keep-ttl.ts";
-import { type ListResult, packResults } from "./list-results.ts";
+import { type ListedRead, type ListResult, packResults } from "./list-results.ts";
 import { NO_VERSION, type WorkingEntry } from "./working-entry.ts";
 
 /** Versions count from 2025, and passed this number within its first days. */
 const UNUSED_VERSIONS = 2 ** 40;
+/** One value of this size may exceed the room. A collection may not: each edit would make it a new one. */
+const LAST_VALUE_BYTES_MAX = 4 * 1024 * 1024;
 
 /** @param bytesMax The room for the values that it reads. */
 export function applyList(
@@ -24,21 +29,28 @@ export function applyList(
 ): Uint8Array {
   const results: ListResult[] = [];
   let room = bytesMax;
-  let lastValue: Uint8Array | undefined;
+  /** The last value that the client knows, and the call that it knows it from. */
+  let known: { readonly value: Uint8Array; readonly source: number } | undefined;
   let lastWrite = 0;
   /** The first read since the last write that needs its version. */
   let end: number | undefined;
   for (const [index, call] of calls.entries()) {
-    const read = call.read && readOf(call.read, entry);
+    let read: ListedRead | undefined = call.read && readOf(call.read, entry);
     const change = changeOf(call, entry);
-    // The results have a value once, however often it is read (`list-results.ts`).
-    if (read !== undefined && read.value.length > 0 && read.value !== lastValue) {
-      room -= read.value.length;
-      lastValue = read.value;
+    if (change === "tooManyTags") break;
+    if (read !== undefined && call.read?.want !== "exists" && read.found) {
+      if (read.value === known?.value) {
+        read = { ...read, value: NO_PAYLOAD, source: known.source };
+      } else {
+        if (read.value.length > room && !mayExceed(room, read)) break;
+        room -= read.value.length;
+        known = { value: read.value, source: index };
+      }
     }
-    if ((read !== undefined && room < 0) || change === "tooManyTags") break;
     const decision = change && entry.apply(change);
     if (decision?.type === "write") [lastWrite, end] = [index, undefined];
+    if (decision?.type === "write" && call.change?.type === "set")
+      known = { value: call.change.value, source: index };
     if (read?.found === true && read.version === NO_VERSION && call.read?.want === "entry") {
       // If a later call replaces the value, it is never stored, and gets a version that no entry has.
       end ??= index;
@@ -53,6 +65,10 @@ export function applyList(
     }
   }
   return packResults(results.slice(0, end));
+}
+
+function mayExceed(room: number, read: GetReply): boolean {
+  return room > 0 && read.value.length <= LAST_VALUE_BYTES_MAX && headerOf(read) === undefined;
 }
 
 function readOf({ want, select }: NonNullable<ListedCall["read"]>, entry: WorkingEntry): GetReply {

@@ -94,6 +94,33 @@ export async function checkLostReply(): Promise<void> {
   expect(await own((cache) => cache.hash("k").get("n"))).toBe(107);
 }
 
+/**
+ * The first replica applies an `async` list and replicates it, but dies before its reply. Expects the retry
+ * to report the results of the first attempt.
+ *
+ * @param isMissed Whether the second replica, which gets the retry, has missed the list.
+ */
+export async function checkLostAsyncReply(seed: number, isMissed: boolean): Promise<void> {
+  const { world, own } = await startScene({ seed, node: { defaultWrite: "async" } });
+  const [first, second] = await own(async (cache) => cache.locate("k").replicas);
+  await own((cache) => cache.increment("k"));
+
+  const results = await own(async (cache) => {
+    const read = cache.get("k");
+    const round = () => [cache.increment("k", 0.5, PATIENT), cache.touch("k", "1h", PATIENT)];
+    const all = Promise.all([...times(3, round).flat(), cache.get("k", PATIENT)]);
+    all.catch(() => undefined);
+    await read;
+    world.cut([first!], isMissed ? ["own", second!] : ["own"], true);
+    await sleep(20);
+    world.crash(first!);
+    return all;
+  });
+
+  expect(results).toEqual([1.5, true, 2, true, 2.5, true, 2.5]);
+  expect(await own((cache) => cache.get("k", { read: "quorum" }))).toBe(2.5);
+}
+
 /** Expects that only the last value of a list is read with a version that the entry has. */
 export async function checkVersions({ own }: Scene): Promise<void> {
   const matches = await own(async (cache) => {
