@@ -3,7 +3,7 @@
 import { describe, expect, test, vi } from "vitest";
 import type { Cache } from "../../../src/client/cache.ts";
 import { ClientDriver } from "../../../src/client/driver/client-driver.ts";
-import { budget } from "../../support/budget.ts";
+import { budget, firstIfQuick } from "../../support/budget.ts";
 import { runProgram } from "../../support/call-order-model.ts";
 import { advance } from "../virtual/runtime.ts";
 import { sleep } from "../virtual/timers.ts";
@@ -24,7 +24,7 @@ test.each(times(ROUNDS, (index) => FIRST_SEED + index))(
     const options = { callCount: budget(400), bulkSize: budget(700), pause: () => sleep(prng.below(8)) };
     const run = () => own((cache) => runProgram(cache, prng, { ...options, near: prng.chance(0.3) }));
 
-    for (const id of ["n1", "n2", "n3"]) {
+    for (const id of firstIfQuick(["n1", "n2", "n3"])) {
       world.queue.after(prng.below(150), () => world.crash(id));
       expect(await run()).toEqual([]);
       await wait(200);

@@ -126,7 +126,7 @@ test.each(firstIfQuick(Object.keys(REMOVALS)))(
   },
 );
 
-describe.each(firstIfQuick(Object.keys(REMOVALS)))("%s that times out", (name) => {
+describe.each(Object.keys(REMOVALS))("%s that times out", { skip: IS_QUICK_TIER }, (name) => {
   const isRepeated = (cache: Cache) => REMOVALS[name]!(cache).catch(({ details }) => details.isRepeated);
   const PATIENT = { timeout: 20_000 };
 

@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Cache } from "../../../src/client/cache.ts";
 import { loaded } from "../../../src/client/features/loading/options.ts";
 import { LoadLeases } from "../../../src/core/loading/load-leases.ts";
-import { budget, firstIfQuick, IS_QUICK_TIER } from "../../support/budget.ts";
+import { firstIfQuick, IS_QUICK_TIER } from "../../support/budget.ts";
 import { byKey } from "../../support/by-key.ts";
 import { sleep } from "../virtual/timers.ts";
 import { prngFor } from "../world/randomness.ts";
@@ -156,7 +156,7 @@ test("getOrSetMany does not return a row that was loaded before its client's del
   expect(values).toEqual(["new", "old"]);
 });
 
-describe("getOrSetMany with stale rows", () => {
+describe("getOrSetMany with stale rows", { skip: IS_QUICK_TIER }, () => {
   const KEEP = { ttl: 100, staleFor: "1h" };
   async function startStale() {
     const scene = await startScene();
@@ -279,8 +279,9 @@ describe("getOrSetMany beside other callers", () => {
     expect(queries.toSorted()).toEqual([["a"], ["b", "c"], ["d"]]);
   });
 
-  test.each(keysOf(budget(6, 1)).map((_, index) => index + 1))(
+  test.each(keysOf(6).map((_, index) => index + 1))(
     "loads each key once and at the same time as a client with the reversed list, seed %i",
+    { skip: IS_QUICK_TIER },
     async (seed) => {
       const { own, other, msOf } = await startScene({ seed });
       const sources = [source(500), source(500)];
@@ -359,7 +360,7 @@ test.each([
   },
 );
 
-describe("a failed load beside other callers of its client", () => {
+describe("a failed load beside other callers of its client", { skip: IS_QUICK_TIER }, () => {
   const fail = () => sleep(200).then(() => Promise.reject(new Error("invalid id")));
 
   test.each<[string, (cache: Cache) => Promise<unknown>]>([
@@ -394,9 +395,7 @@ describe("a failed load beside other callers of its client", () => {
     expect(results).toEqual(["failed", ["A", "C"], "B"]);
   });
 
-  test("50 equal lists fail with their own errors within the time of four loads when the source is down", {
-    skip: IS_QUICK_TIER,
-  }, async () => {
+  test("50 equal lists fail with their own errors within the time of four loads when the source is down", async () => {
     const { own, msOf } = await startScene();
     const read = (cache: Cache, name: string) =>
       cache
@@ -432,7 +431,7 @@ test.each<[string, (cache: Cache, wrapped: object) => Promise<unknown>]>([
   expect(await own((cache) => cache.has("k"))).toBe(false);
 });
 
-describe("getOrSetMany with a load that hangs", () => {
+describe("getOrSetMany with a load that hangs", { skip: IS_QUICK_TIER }, () => {
   test.each([
     ["loadTimeout", { code: "ERR_TIMEOUT" }],
     ["an abort", { message: "aborted" }],
@@ -492,7 +491,7 @@ test.each(firstIfQuick([2, 0, 1, 3, 4, 6, 8]))(
   },
 );
 
-describe("getOrSetMany with a load that requests each row's parent", () => {
+describe("getOrSetMany with a load that requests each row's parent", { skip: IS_QUICK_TIER }, () => {
   type Read = (
     cache: Cache,
     keys: string[],
@@ -520,47 +519,40 @@ describe("getOrSetMany with a load that requests each row's parent", () => {
     return cache.getOrSetMany(["a", "b", "c"], byKey(load));
   }
 
-  test.each(firstIfQuick(READS))(
-    "returns and stores the rows when %s requests keys of the same load",
-    async (_, read) => {
-      const { own, other, wait } = await startScene();
+  test.each(READS)("returns and stores the rows when %s requests keys of the same load", async (_, read) => {
+    const { own, other, wait } = await startScene();
 
-      const paths = await own((cache) => pathsOf(cache, read, { b: "a", c: "b" }));
-      await wait(50);
+    const paths = await own((cache) => pathsOf(cache, read, { b: "a", c: "b" }));
+    await wait(50);
 
-      expect(paths).toEqual(["/a", "/a/b", "/a/b/c"]);
-      expect(await other((cache) => cache.getMany(["a", "b", "c"]))).toEqual(paths);
-    },
-  );
+    expect(paths).toEqual(["/a", "/a/b", "/a/b/c"]);
+    expect(await other((cache) => cache.getMany(["a", "b", "c"]))).toEqual(paths);
+  });
 
-  describe.each(["one client", "two clients"])(
-    "when two lists of %s need each other's rows",
-    { skip: IS_QUICK_TIER },
-    (clients) => {
-      test.each(firstIfQuick(READS))("returns both within seconds if %s requests them", async (_, read) => {
-        const { own, other, msOf } = await startScene();
-        const parents: Record<string, string> = { b: "x", y: "a" };
-        const begin = (keys: string[]) => async (cache: Cache) => {
-          const load = async (missing: string[]): Promise<string[]> => {
-            await sleep(100);
-            const wanted = missing.flatMap((key) => parents[key] ?? []);
-            const [path] = await read(cache, wanted, load);
-            return missing.map((key) => `${key in parents ? path : ""}/${key}`);
-          };
-          return [cache.getOrSetMany(keys, byKey(load))];
+  describe.each(["one client", "two clients"])("when two lists of %s need each other's rows", (clients) => {
+    test.each(READS)("returns both within seconds if %s requests them", async (_, read) => {
+      const { own, other, msOf } = await startScene();
+      const parents: Record<string, string> = { b: "x", y: "a" };
+      const begin = (keys: string[]) => async (cache: Cache) => {
+        const load = async (missing: string[]): Promise<string[]> => {
+          await sleep(100);
+          const wanted = missing.flatMap((key) => parents[key] ?? []);
+          const [path] = await read(cache, wanted, load);
+          return missing.map((key) => `${key in parents ? path : ""}/${key}`);
         };
-        const second = clients === "one client" ? own : other;
+        return [cache.getOrSetMany(keys, byKey(load))];
+      };
+      const second = clients === "one client" ? own : other;
 
-        const calls = [...(await own(begin(["a", "b"]))), ...(await second(begin(["x", "y"])))];
-        const ms = await msOf(() => own(() => Promise.all(calls)));
+      const calls = [...(await own(begin(["a", "b"]))), ...(await second(begin(["x", "y"])))];
+      const ms = await msOf(() => own(() => Promise.all(calls)));
 
-        expect((await Promise.all(calls)).flat()).toEqual(["/a", "/x/b", "/x", "/a/y"]);
-        expect(ms).toBeLessThan(4_000);
-      });
-    },
-  );
+      expect((await Promise.all(calls)).flat()).toEqual(["/a", "/x/b", "/x", "/a/y"]);
+      expect(ms).toBeLessThan(4_000);
+    });
+  });
 
-  test.each(firstIfQuick(READS))("rejects when %s finds that a row is its own ancestor", async (_, read) => {
+  test.each(READS)("rejects when %s finds that a row is its own ancestor", async (_, read) => {
     const { own } = await startScene();
 
     const call = own((cache) => pathsOf(cache, read, { a: "b", b: "a", c: "b" }));

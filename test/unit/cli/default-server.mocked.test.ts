@@ -11,6 +11,7 @@ import { identifyProcess } from "../../../src/io/os/os-process.ts";
 import { findStateDirectory } from "../../../src/local/find-local-cluster.ts";
 import { scanNodes } from "../../../src/local/node-scan.ts";
 import { StateDirectory } from "../../../src/local/state-directory.ts";
+import { IS_QUICK_TIER } from "../../support/budget.ts";
 import { ringhold } from "../../support/run-command.ts";
 
 vi.mock("../../../src/base/connection/address.ts", async (original) => {
@@ -59,22 +60,26 @@ test.each([
   ["was stopped", () => state.clear()],
   ["was killed", () => remember({ pid: process.pid, startTime: "another" })],
   ["has a damaged state", () => writeFileSync(join(state.path, "cluster.json"), "{")],
-])("clear and del refuse, and get says whom it asks, when the project's cluster %s", async (_, end) => {
-  remember();
-  end();
+])(
+  "clear and del refuse, and get says whom it asks, when the project's cluster %s",
+  { skip: IS_QUICK_TIER },
+  async (_, end) => {
+    remember();
+    end();
 
-  for (const line of ["clear --yes", "clear --prefix o", "del owner", "invalidate t"])
-    expect(await within("src", line)).toMatchObject({
-      ...{ code: 2, stdout: "" },
-      stderr: expect.stringMatching(`^error: Nothing was changed.* --server ${DEFAULT}\n$`),
+    for (const line of ["clear --yes", "clear --prefix o", "del owner", "invalidate t"])
+      expect(await within("src", line)).toMatchObject({
+        ...{ code: 2, stdout: "" },
+        stderr: expect.stringMatching(`^error: Nothing was changed.* --server ${DEFAULT}\n$`),
+      });
+    expect(await within("src", "get owner")).toMatchObject({
+      stdout: "shop\n",
+      stderr: `note: the local cluster in ${state.path} is not running: using ${DEFAULT}\n`,
     });
-  expect(await within("src", "get owner")).toMatchObject({
-    stdout: "shop\n",
-    stderr: `note: the local cluster in ${state.path} is not running: using ${DEFAULT}\n`,
-  });
-  expect((await within("src", "plan --keys 1k")).stderr).toBe("");
-  expect(await within("src", `clear --yes --server ${DEFAULT}`)).toMatchObject({ code: 0, stderr: "" });
-});
+    expect((await within("src", "plan --keys 1k")).stderr).toBe("");
+    expect(await within("src", `clear --yes --server ${DEFAULT}`)).toMatchObject({ code: 0, stderr: "" });
+  },
+);
 
 test("a repository within the project uses the default address, except for clear and invalidate", async () => {
   remember();

@@ -78,7 +78,9 @@ describe("Cache calls", () => {
     await stored;
   });
 
-  test("get succeeds when a set follows it and the turn then blocks for longer than the timeout", async () => {
+  test("get succeeds when a set follows it and the turn then blocks for longer than the timeout", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const { cache } = await start();
     await cache.set("a", 1);
 
@@ -703,7 +705,7 @@ describe("Cache refusing bad input", () => {
     expect(await cache.get("ü".repeat(512))).toHaveLength(8 * 1024 * 1024);
   });
 
-  test("Cache takes larger values where the cluster does", async () => {
+  test("Cache takes larger values where the cluster does", { skip: IS_QUICK_TIER }, async () => {
     const { cache } = await start({ nodes: 1, valueBytesMax: 20 * 1024 * 1024 });
 
     expect(await cache.set("big", new Uint8Array(20 * 1024 * 1024))).toBe(true);

@@ -11,6 +11,7 @@ import { MeetingPoint } from "../../../src/hosting/channel/meeting-point.ts";
 import { ApplicationLog } from "../../../src/hosting/user/application-log.ts";
 import { isNodeExecutable } from "../../../src/hosting/user/background-process.ts";
 import { HostAttachment } from "../../../src/hosting/user/host-attachment.ts";
+import { IS_QUICK_TIER } from "../../support/budget.ts";
 
 const PLAN = { application: "shop", topic: "shop", node: {}, isTest: true };
 
@@ -43,7 +44,9 @@ describe.each(["linux", "darwin", "win32"] as const)("On %s", (platform) => {
     return host;
   }
 
-  test("users that start together share one node, also after its files are deleted", async () => {
+  test("users that start together share one node, also after its files are deleted", {
+    skip: IS_QUICK_TIER,
+  }, async () => {
     const [first, second] = await Promise.all([attach().greeting(), attach().greeting()]);
 
     rmSync(dirname(newPoint().secretFile), { recursive: true });

@@ -4,6 +4,7 @@ import { checkLayout } from "../../../../src/cli/doctor/layout-checks.ts";
 import type { LayoutMember } from "../../../../src/core/ring/layout.ts";
 import { groupZones } from "../../../../src/core/ring/zone-groups.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 import { MIB, zonedMembers } from "../../core/ring/members.ts";
 
 const hashes = await loadHashes();
@@ -55,7 +56,7 @@ describe("checkLayout", () => {
     );
   });
 
-  test("suggests memory, not weights, when every member holds every key", () => {
+  test("suggests memory, not weights, when every member holds every key", { skip: IS_QUICK_TIER }, () => {
     const members = zonedMembers("abc", (index) => (index === 0 ? { memoryBytes: 8 * MIB } : {}));
 
     expect(check(members)).toMatchObject([{ cure: "give n0 more --memory" }]);

@@ -6,6 +6,7 @@ import { type Demand, estimateFreeCapacity, planCapacity } from "../../../../src
 import { VALUE_FORMAT } from "../../../../src/core/messages/values.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 
 const GIB = 1024 ** 3;
 const DEMAND: Demand = {
@@ -69,7 +70,7 @@ describe("planCapacity", () => {
     expect(planCapacity({ ...DEMAND, keys: 1e12 })).toBeUndefined();
   });
 
-  test("estimates an entry's size as the store counts it", async () => {
+  test("estimates an entry's size as the store counts it", { skip: IS_QUICK_TIER }, async () => {
     const store = new SegmentStore({ bytesMax: 512 * 1024 ** 2 }, await loadHashes());
     const [keys, value] = [100_000, new Uint8Array(100)];
     for (let index = 0; index < keys; index++) {

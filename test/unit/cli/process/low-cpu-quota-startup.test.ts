@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { NodeFlags } from "../../../../src/cli/node-options.ts";
 import { hasSmallQuota } from "../../../../src/cli/process/low-cpu-quota-startup.ts";
 import { warmUp } from "../../../../src/cli/process/warm-up.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 
 test.each<[string, number | undefined, Partial<NodeFlags>, boolean]>([
   ["no quota", undefined, {}, false],
@@ -16,7 +17,7 @@ test.each<[string, number | undefined, Partial<NodeFlags>, boolean]>([
 });
 
 describe("warmUp", () => {
-  test("makes calls that its cluster answers", async () => {
+  test("makes calls that its cluster answers", { skip: IS_QUICK_TIER }, async () => {
     expect(await warmUp(new AbortController().signal, 5)).toBeGreaterThan(0);
   });
 

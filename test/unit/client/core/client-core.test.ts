@@ -6,6 +6,7 @@ import type { CallRequest } from "../../../../src/client/core/contract/state-mac
 import type { ClientReply } from "../../../../src/core/messages/replies.ts";
 import type { WriteRequest } from "../../../../src/core/messages/requests.ts";
 import type { ReadMode } from "../../../../src/core/messages/values.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 import { failure, Harness } from "./core-harness.ts";
 
 describe("ClientCore connecting", () => {
@@ -875,7 +876,7 @@ describe("ClientCore and the receiver's clock", () => {
 });
 
 describe("ClientCore under load", () => {
-  test("ClientCore does not multiply the load of an overloaded cluster", () => {
+  test("ClientCore does not multiply the load of an overloaded cluster", { skip: IS_QUICK_TIER }, () => {
     const harness = Harness.connected();
     for (let index = 0; index < 200; index++) {
       harness.get(`warm ${index}`);

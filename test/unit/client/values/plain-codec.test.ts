@@ -11,6 +11,7 @@ import { FastMsgpackEncoder } from "../../../../src/client/values/fast-msgpack-e
 import { packGeneral, unpackGeneral } from "../../../../src/client/values/full-msgpack-codec.ts";
 import { VALUE_CONTAINERS_MAX } from "../../../../src/client/values/validate-value.ts";
 import { decodeValue, encodeValue } from "../../../../src/client/values/value-codec.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 import { mutate } from "../../../support/fuzz/mutate.ts";
 import { mixedValue, nested, plainValue, UNUSUAL, wide } from "./arbitraries.ts";
 
@@ -49,15 +50,19 @@ describe("FastMsgpackEncoder and FastMsgpackDecoder", () => {
     fc.assert(fc.property(plainValue, expectInOnePass), { numRuns: 300 });
   });
 
-  test.each([15, 16, 0xffff, 0x1_0000])("agree with the general path at a length of %i", (length) => {
-    // Skip one large object, which is slow to build. The array covers the same choice of header.
-    const object = wide(length === 0xffff ? 0 : length);
-    const value = ["x".repeat(length), "ü".repeat(length / 2), new Array(length).fill(1), object];
-    const bytes = packGeneral(value);
+  test.each([15, 16, 0xffff, 0x1_0000])(
+    "agree with the general path at a length of %i",
+    { skip: IS_QUICK_TIER },
+    (length) => {
+      // Skip one large object, which is slow to build. The array covers the same choice of header.
+      const object = wide(length === 0xffff ? 0 : length);
+      const value = ["x".repeat(length), "ü".repeat(length / 2), new Array(length).fill(1), object];
+      const bytes = packGeneral(value);
 
-    expect(Buffer.compare(writer.write(value, false)!, bytes)).toBe(0);
-    expect(JSON.stringify(reader.read(bytes))).toBe(JSON.stringify(value));
-  });
+      expect(Buffer.compare(writer.write(value, false)!, bytes)).toBe(0);
+      expect(JSON.stringify(reader.read(bytes))).toBe(JSON.stringify(value));
+    },
+  );
 
   test("agree with the general path wherever the end of a buffer or a window falls", () => {
     const tail = [new Date(-1), 0.5, "€".repeat(11), { name: "text" }, 1n, undefined];
@@ -70,7 +75,7 @@ describe("FastMsgpackEncoder and FastMsgpackDecoder", () => {
     }
   });
 
-  test("take as many objects as a value may have, and no more", () => {
+  test("take as many objects as a value may have, and no more", { skip: IS_QUICK_TIER }, () => {
     const most = new Array(VALUE_CONTAINERS_MAX - 1).fill([]);
 
     expect(reader.read(writer.write(most, false)!)).toHaveLength(most.length);

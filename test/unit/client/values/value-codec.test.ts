@@ -367,7 +367,9 @@ describe("encodeValue refusing", () => {
     expect(() => encodeValue(rows, LIMIT)).toThrow(/received at least 12\d{6}$/);
   });
 
-  test("encodeValue reads no item of an array that is far longer than the limit", () => {
+  test("encodeValue reads no item of an array that is far longer than the limit", {
+    skip: IS_QUICK_TIER,
+  }, () => {
     const sparse = Object.defineProperty(new Array(30_000_000), 0, { get: () => expect.unreachable() });
 
     expect(() => encodeValue(sparse, LIMIT)).toThrow("received at least 30000000");

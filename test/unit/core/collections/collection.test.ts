@@ -19,6 +19,7 @@ import type { Change, CollectionEdit, Entry } from "../../../../src/core/message
 import { asPinned, bareValue, isPinned } from "../../../../src/core/shared/entry-metadata.ts";
 import { applyBatch } from "../../../../src/core/write/apply-write-batch.ts";
 import { applyEdit } from "../../../../src/core/write/collection-edits.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 
 const WALL_MS = 1_800_000_000_000;
 
@@ -264,7 +265,9 @@ describe("A batch of edits", () => {
     });
   });
 
-  test("refuses a new member of a full collection, and still changes and removes members", () => {
+  test("refuses a new member of a full collection, and still changes and removes members", {
+    skip: IS_QUICK_TIER,
+  }, () => {
     const full = Array.from({ length: MEMBERS_MAX }, (_, index) => recordOf("hash", String(index)));
     const edits = [
       editOf("hash", "put", ["new"]),

@@ -76,7 +76,9 @@ test.each([
   },
 );
 
-test("an invalidation reaches a new first replica when its coordinator still has the old ring", () => {
+test("an invalidation reaches a new first replica when its coordinator still has the old ring", {
+  skip: IS_QUICK_TIER,
+}, () => {
   const cluster = MiniCluster.settled(hashes, ["n1", "n2", "n3", "n4"]);
   const [late, newcomer] = [cluster.nodes.get("n4")!.core, cluster.start("n5")];
   while (late.view.plannedRing === undefined) cluster.run(1);

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../../src/base/ids.ts";
 import { ScanCursor } from "../../../../src/core/read/scan-cursor.ts";
 import { ScanPlanner } from "../../../../src/core/read/scan-planner.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 
 const LIST = ["a", "b", "c"] as MemberId[];
 
@@ -55,7 +56,9 @@ describe("ScanCursor", () => {
     expect(new Set([...askedOf.values()].flat())).toEqual(new Set(["a alone"]));
   });
 
-  test("asks the two other replicas when the first refuses a single-replica scan", () => {
+  test("asks the two other replicas when the first refuses a single-replica scan", {
+    skip: IS_QUICK_TIER,
+  }, () => {
     const askedOf = walk(planner(), (_, isAlone) => isAlone);
 
     expect(askedOf.size).toBe(SLOT_COUNT);

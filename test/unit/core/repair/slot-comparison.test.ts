@@ -10,7 +10,7 @@ import { answerPull } from "../../../../src/core/repair/pull-handler.ts";
 import { SlotCopyJob } from "../../../../src/core/repair/slot-copy-job.ts";
 import { positionOf } from "../../../../src/core/store/slot-walk.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";
-import { budget } from "../../../support/budget.ts";
+import { budget, firstIfQuick } from "../../../support/budget.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
 
 const SLOTS = ["{a}", "{b}", "{c}"].map((tag) => slotOfKey(tag)).sort((a, b) => a - b);
@@ -96,13 +96,15 @@ function drawEntries(
   return drawn;
 }
 
-test.each([
-  { count: 40, share: 0.2, hashBits: 32 },
-  { count: 40, share: 0.2, hashBits: 3 },
-  { count: 7_000, share: 0.002, hashBits: 32 },
-  { count: 7_000, share: 0.4, hashBits: 32 },
-  { count: 7_000, share: 0.2, hashBits: 12 },
-])("a comparison leaves the same entries and hints as a whole copy, with %j", ({ hashBits, ...shape }) => {
+test.each(
+  firstIfQuick([
+    { count: 40, share: 0.2, hashBits: 32 },
+    { count: 40, share: 0.2, hashBits: 3 },
+    { count: 7_000, share: 0.002, hashBits: 32 },
+    { count: 7_000, share: 0.4, hashBits: 32 },
+    { count: 7_000, share: 0.2, hashBits: 12 },
+  ]),
+)("a comparison leaves the same entries and hints as a whole copy, with %j", ({ hashBits, ...shape }) => {
   for (let seed = 0; seed < budget(8); seed++) {
     const drawn = drawEntries(new Prng(seed), shape);
     const pair = makePair(drawn, hashBits);

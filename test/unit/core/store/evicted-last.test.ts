@@ -17,7 +17,7 @@ import {
   withoutCopyMark,
 } from "../../../../src/core/shared/entry-metadata.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
-import { budget } from "../../../support/budget.ts";
+import { budget, IS_QUICK_TIER } from "../../../support/budget.ts";
 import { T0, TEST_HASHES, value } from "../../../support/contract/store-contract.ts";
 
 const BYTES_MAX = 1_000_000;
@@ -163,7 +163,9 @@ test("a flood of marked values spares those in use, and leaves room for ordinary
   expect(filler.missing(filler.write(bytesWith({ isPinned: true }), 0.5))).toEqual([]);
 });
 
-test("the search for room for a large value spares popular values when marked ones were read once", () => {
+test("the search for room for a large value spares popular values when marked ones were read once", {
+  skip: IS_QUICK_TIER,
+}, () => {
   const filler = new Filler(32 * BYTES_MAX);
   const popular = filler.write(ORDINARY, 2);
   const [small, large] = [2_000, 900_000].map((size) => bytesWith({ isEvictedLast: true }, size));

@@ -5,6 +5,7 @@ import { sharedLookup } from "../../../../src/io/network/shared-lookup.ts";
 import * as clock from "../../../../src/io/time/clock.ts";
 import * as timers from "../../../../src/io/time/real-timers.ts";
 import { lookUp } from "../../../../src/server/links/dns.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 
 /** Replaces the clock, and the name server by one that answers on request. */
 function nameServer(isPrompt = (_name: string): boolean => true) {
@@ -118,7 +119,9 @@ test("lookUp waits for its turn behind slow queries, but not behind a silent one
   ]);
 });
 
-test("lookUp returns an answer that came too late for the previous call", async () => {
+test("lookUp returns an answer that came too late for the previous call", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const server = nameServer();
   const first = lookUp("late.test");
   server.nowMs = 3_000;

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { askAll } from "../../../../src/redis/keyspace/fan-out.ts";
 import type { Answer } from "../../../../src/redis/keyspace/keyspace.ts";
+import { IS_QUICK_TIER } from "../../../support/budget.ts";
 
 const outcome = (index: number): Answer => ({ kind: "written", id: index, outcome: index });
 const failed: Answer = {
@@ -27,7 +28,9 @@ test("askAll keeps at most 16 operations in flight after many slow answers", asy
   expect(waiting).toHaveLength(16);
 });
 
-test("a request of a hundred thousand keys that are at hand leaves the event loop to others in between", async () => {
+test("a request of a hundred thousand keys that are at hand leaves the event loop to others in between", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const items = Array.from({ length: 100_000 }, (_, index) => index);
   let turns = 0;
   let isOver = false;

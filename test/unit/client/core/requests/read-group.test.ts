@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../../../src/base/hashing/hash.ts";
 import { GROUP_READS_MAX } from "../../../../../src/client/core/requests/read-group.ts";
 import type { GetReply } from "../../../../../src/core/messages/replies.ts";
-import { budget } from "../../../../support/budget.ts";
+import { budget, IS_QUICK_TIER } from "../../../../support/budget.ts";
 import { type Answer, failure, Harness } from "../core-harness.ts";
 
 const encoder = new TextEncoder();
@@ -214,7 +214,7 @@ describe("reads of one moment", () => {
     expect(harness.core.pending).toBe(0);
   });
 
-  test("wait for room on a link, and all get it", () => {
+  test("wait for room on a link, and all get it", { skip: IS_QUICK_TIER }, () => {
     const harness = clusterOf(answerAll, { timing: { linkBytesMax: 20_000 } });
     const keys = keysOf(500);
     const calls = harness.gets(keys, 20_000);

@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startChild } from "../../../src/benchmarks/child.ts";
-import { IS_QUICK_TIER } from "../../support/budget.ts";
 
 const PROGRAM = `import { serveParent } from "${new URL("../../../src/benchmarks/child.ts", import.meta.url)}";
 serveParent({
@@ -32,9 +31,7 @@ test("Child.ask gives each call its own result or error, also if it is sent befo
   ]);
 });
 
-test("Child.ask rejects the calls in flight and later ones when the child exits", {
-  skip: IS_QUICK_TIER,
-}, async () => {
+test("Child.ask rejects the calls in flight and later ones when the child exits", async () => {
   await using child = start();
 
   await expect(child.ask("exit")).rejects.toThrow("ended with 3");
