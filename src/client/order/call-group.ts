@@ -11,7 +11,6 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import { DELETE, type ListedCall, WRITE_MODES } from "../../core/messages/values.ts";
 import { isListable, listedBytes, needsRecordedResult } from "../../core/replica/compute-write-effect.ts";
 import { forbiddenCall } from "../../core/requests/permissions.ts";
-import { metadataBytesOf } from "../../core/shared/entry-metadata.ts";
 import { HEAD } from "../../core/store/value-head.ts";
 import { parseResults } from "../../core/write/list-results.ts";
 import type { EntryTags } from "../core/order/call-order.ts";
@@ -20,6 +19,7 @@ import { tagsIn, usesVersion } from "../core/order/step.ts";
 import type { CallLimits, ClientDriver } from "../driver/client-driver.ts";
 import type { CallResult } from "../driver/waiters.ts";
 import type { OrderedCall } from "./ordered-call.ts";
+import { TrimmedList } from "./trimmed-list.ts";
 
 /** The share of its timeout that a call may lose by being in a list. */
 const LOST_SHARE_MAX = 1 / 4;
@@ -53,9 +53,8 @@ export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | unde
   const strength = strengthOf(first, driver);
   const calls: OrderedCall[] = [];
   const listed: ListedCall[] = [];
-  let [endMs, leastMs, bytes] = [Number.POSITIVE_INFINITY, 0, 0];
-  /** The part of `bytes` that is not sent if a later call replaces the value. */
-  let replaceable = 0;
+  const trimmed = new TrimmedList();
+  let [endMs, leastMs, largestBytes] = [Number.POSITIVE_INFINITY, 0, 0];
   for (let next: OrderedCall | undefined = first; next?.ticket.isWanted; next = next.ticket.after?.call) {
     const own = listedOf(next, driver.grants);
     const ownStrength = next.isWrite ? strengthOf(next, driver) : strength;
@@ -66,12 +65,10 @@ export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | unde
     const untilMs = deadlineOf(next) - LOST_SHARE_MAX * next.timeoutMs;
     if (ownStrength < strength && untilMs > deadlineOf(first)) break;
     leastMs = Math.max(leastMs, untilMs);
-    if (replacesValue(own)) bytes -= replaceable;
-    if (!leavesValue(own)) replaceable = 0;
-    if (endMs < leastMs || bytes - replaceable >= LIST_BYTES_MAX || calls.length === LIST_CALLS_MAX) break;
-    bytes += listedBytes(own);
-    if (bytes > driver.core.view.valueBytesMax) break;
-    if (isPlainSet(own)) replaceable = own.change.value.length - metadataBytesOf(own.change);
+    if (endMs < leastMs || calls.length === LIST_CALLS_MAX) break;
+    trimmed.add(own);
+    largestBytes = Math.max(largestBytes, listedBytes(own));
+    if (trimmed.bytes > Math.min(LIST_BYTES_MAX + largestBytes, driver.core.view.valueBytesMax)) break;
     calls.push(next);
     listed.push(own);
   }
@@ -114,7 +111,9 @@ async function send(
   const tags = (): Promise<EntryTags> =>
     (driver.call(head, limits()) as Promise<GetReply>).then(tagsIn, () => undefined);
   const sent = listed.slice(0, endFor(undefined) && endFor(await tags()));
-  const change = { type: "list", calls: withoutReplacedValues(sent) } as const;
+  const trimmed = new TrimmedList();
+  for (const call of sent) trimmed.add(call);
+  const change = { type: "list", calls: trimmed.calls } as const;
   const write = WRITE_MODES[strengthOf(first, driver)];
   const reply = await driver.call({ kind: "write", key, change, write }, limits());
   const results = reply.kind === "written" && reply.results ? parseResults(reply.results, sent) : undefined;
@@ -153,39 +152,10 @@ function strengthOf({ step }: OrderedCall, { core }: ClientDriver): number {
   return WRITE_MODES.indexOf(mode === "async" && isRecorded ? "quorum" : mode);
 }
 
-function isPlainSet(
-  call: ListedCall | undefined,
-): call is ListedCall & { change: Extract<ListedCall["change"], { type: "set" }> } {
+function isPlainSet(call: ListedCall | undefined): boolean {
   return call?.change?.type === "set" && call.change.condition === "none" && call.keeping === undefined;
 }
 
 function isCounting({ change }: ListedCall): boolean {
   return change === undefined || change.type === "increment" || change.type === "rateLimit";
-}
-
-function replacesValue(call: ListedCall): boolean {
-  return call.change?.type === "delete" || isPlainSet(call);
-}
-
-/**
- * Whether the call needs only the metadata of a value that its list has set, and cannot end the list there.
- */
-function leavesValue({ change, keeping }: ListedCall): boolean {
-  if (change?.type === "set") return change.condition !== "none" && keeping === undefined;
-  return change === undefined || change.type === "touch" || change.type === "put";
-}
-
-/** Cuts the values that are never stored down to their metadata. `parseResults` gives them to the reads. */
-function withoutReplacedValues(listed: readonly ListedCall[]): readonly ListedCall[] {
-  const sent = [...listed];
-  let isReplaced = false;
-  for (let index = listed.length - 1; index >= 0; index--) {
-    const call = listed[index]!; // within the length
-    if (isReplaced && isPlainSet(call)) {
-      const value = call.change.value.subarray(0, metadataBytesOf(call.change));
-      sent[index] = { ...call, change: { ...call.change, value } };
-    }
-    if (!leavesValue(call)) isReplaced = replacesValue(call);
-  }
-  return sent;
 }

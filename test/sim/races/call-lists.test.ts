@@ -211,6 +211,40 @@ test.each([300_000, 700_000])(
   },
 );
 
+test.each([{ ifAbsent: true }, { ifPresent: true }])(
+  "a list of sets with %j sends one value",
+  async (options) => {
+    const { own } = await startScene();
+    const value = (n: number) => `${n % 10}`.repeat(50_000);
+    if (options.ifPresent) await own((cache) => cache.set("k", 1));
+    const frames = watchFrames();
+
+    await own((cache) => Promise.all(times(100, (n) => cache.set("k", value(n), options))));
+
+    expect(sum(frames())).toBeLessThan(8 * 50_000);
+    expect(await own((cache) => cache.get("k"))).toBe(value(options.ifPresent ? 99 : 0));
+  },
+);
+
+test("random lists of sets, reads and deletes return what they do one by one", async () => {
+  const { own } = await startScene();
+  const prng = prngFor(1, "calls");
+  const kinds = NAMED.filter(([name]) => !/rateLimit|sorted|async|to all/.test(name));
+
+  for (const round of times(budget(300, 40), String)) {
+    const calls = [...times(12, () => kinds[prng.below(kinds.length)]!), ...times(2, () => NAMED[2]!)];
+    const make = (cache: Cache, key: string, n: number) =>
+      calls[n]![1](cache, key, n).catch(({ code }) => code);
+    const expected: unknown[] = [];
+    for (const n of calls.keys()) expected.push(await own((cache) => make(cache, `serial${round}`, n)));
+
+    const results = await own((cache) => Promise.all(calls.map((_, n) => make(cache, round, n))));
+
+    results.push(await own((cache) => make(cache, round, calls.length - 1)));
+    expect(results, calls.map(([name]) => name).join()).toEqual([...expected, expected.at(-1)]);
+  }
+}, 120_000);
+
 test("a list sends a replaced value whole if a call depends on it", async () => {
   const { own } = await startScene();
 
