@@ -1,10 +1,11 @@
-// Computes how many bytes a list of calls adds to the entries of `pinned-quota.ts`, by a trial on the local
+// Computes how many bytes a list of calls adds to the entries of `quota/`, by a trial on the local
 // copy. The sum of its calls' bounds would refuse a thousand increments of one field, which add nothing.
 
 import { slotOfKey } from "../../base/hashing/hash.ts";
 import { headerOf } from "../collections/collection-format.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { type CallList, type Content, hasChange } from "../messages/values.ts";
+import { isPinning, RECORD_BYTES } from "../quota/pinned-write-size.ts";
 import { changeBytes } from "../replica/compute-write-effect.ts";
 import { isPinned, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { isPrepared } from "../store/entry.ts";
@@ -13,7 +14,6 @@ import { HEAD } from "../store/value-head.ts";
 import { readPrepared } from "../store/write-intents.ts";
 import { applyBatch } from "../write/apply-write-batch.ts";
 import type { DecisionInputs } from "../write/working-entry.ts";
-import { isPinning, RECORD_BYTES } from "./pinned-write-size.ts";
 
 /** 0 or less if the list leaves an entry that may be evicted, or that has not grown. */
 export function listGrowth(
