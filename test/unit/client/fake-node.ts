@@ -250,11 +250,19 @@ export class FakeCluster {
   #write(request: Extract<Request, { kind: "write" }>): ClientReply {
     const { id, key, change } = request;
     if (change.type === "list") {
-      const results = change.calls.map(({ read, change: own }) =>
-        own === undefined
-          ? this.execute({ kind: "get", id, key, want: read?.want ?? "value" } as Request)
-          : this.#write({ ...request, change: own }),
-      );
+      // The client leaves out a value that its list replaces, so a read names the set that has stored it.
+      const sources = new Map<Uint8Array | undefined, number>();
+      const results = change.calls.map(({ read, change: own }, index) => {
+        const before = this.#live(key)?.value;
+        if (own === undefined) {
+          const reply = this.execute({ kind: "get", id, key, want: read?.want ?? "value" } as Request);
+          return { ...reply, source: sources.get(before) };
+        }
+        const reply = this.#write({ ...request, change: own });
+        const after = this.#live(key)?.value;
+        if (own.type === "set" && after !== before) sources.set(after, index);
+        return reply;
+      });
       return { kind: "written", id, outcome: true, results: packResults(results as ListResult[]) };
     }
     const held = this.#live(key);
