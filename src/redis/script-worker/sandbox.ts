@@ -122,6 +122,17 @@ for name in ("sparse_array max_depth number_precision keep_buffer invalid_number
   cjson["encode_" .. name] = function(...) return ... end
   cjson["decode_" .. name] = cjson["encode_" .. name]
 end
+-- Settings that would change the encoded text are refused, unless they have their default values.
+for name, fixed in next, { encode_number_precision = { 14 }, encode_sparse_array = { [2] = 2, [3] = 10 } } do
+  cjson[name] = function(...)
+    for index, value in next, { ... } do
+      if fixed[index] and tonumber(value) ~= fixed[index] then
+        error("bad argument #" .. index .. " to '" .. name .. "' (only " .. fixed[index] .. " is supported)", 2)
+      end
+    end
+    return ...
+  end
+end
 base.cjson = front(cjson)
 
 -- ---- redis

@@ -69,3 +69,21 @@ test("ScriptRunner stops a script for its processor time, not for the time that 
   expect(result).toMatchObject({ kind: "failed", text: expect.stringContaining("limit of 1000 ms") });
   expect(readings).toBe(21);
 });
+
+test.each([
+  ["encode_number_precision(3)", "failed"],
+  ["encode_sparse_array(true, 1)", "failed"],
+  ["encode_sparse_array(true, 2, 1)", "failed"],
+  ["encode_number_precision(14)", "done"],
+  ["encode_number_precision()", "done"],
+  ["encode_sparse_array(true)", "done"],
+  ["encode_sparse_array(true, 2, 10)", "done"],
+  ["encode_max_depth(5)", "done"],
+])("a script that calls cjson.%s ends as %s", async (call, kind) => {
+  const runner = new ScriptRunner();
+  onTestFinished(() => runner.close());
+
+  const result = await runner.run(jobOf("a", `cjson.${call} return 1`));
+
+  expect(result.kind).toBe(kind);
+});
