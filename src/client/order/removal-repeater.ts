@@ -74,11 +74,13 @@ export class RemovalRepeater {
     if (!this.#isRunning) this.#runLater();
     // Some of an invalidation's tags may have found room.
     const applied = isAdded || step.kind === "invalidate" ? "maybe" : error.applied;
-    if (isAdded && !mayBeOvertaken) return amended(error, { applied, details: { isRepeated: true } });
-    const reason = isAdded
-      ? "an earlier write of this client may still store a value"
-      : `too many wait (at most ${FAILED_REMOVALS_MAX})`;
-    return notRepeated(amended(error, { applied }), reason);
+    const partly = (reason: string): CacheError => notRepeated(amended(error, { applied }), reason);
+    if (!isAdded) return partly(`too many wait (at most ${FAILED_REMOVALS_MAX})`);
+    if (mayBeOvertaken) return partly("an earlier write of this client may still store a value");
+    // After a long outage, the repeat of a clear lists the keys.
+    if (step.kind === "clear" && !mayUseKey(driver.grants, "read", step.prefix))
+      return partly("its user may not read the keys");
+    return amended(error, { applied, details: { isRepeated: true } });
   }
 
   /** Whether a failed removal was to remove this entry. */
