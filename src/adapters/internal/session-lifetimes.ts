@@ -8,6 +8,7 @@ import { parseDurationMs } from "../../base/text/units.ts";
 import type { Ttl } from "../../index.ts";
 import { libraryTtl, SECONDS } from "./ttl.ts";
 
+const HOUR_SECONDS = 3_600;
 const DAY_SECONDS = 86_400;
 /** Outlasts any cookie. The cache would refuse the TTL of `maxAge: Date.now() + x` as a timestamp. */
 const COOKIE_MS_MAX = 3_650 * DAY_SECONDS * SECONDS;
@@ -65,7 +66,7 @@ function resolveTtl(ttl: Ttl | undefined): number {
   if (
     typeof ttl === "number" &&
     ttl < Number.MAX_SAFE_INTEGER &&
-    (ttl % SECONDS > 0 || (ttl % DAY_SECONDS === 0 && ttl % 60_000 > 0))
+    (ttl % SECONDS > 0 || (ttl % HOUR_SECONDS === 0 && ttl % 60_000 > 0))
   )
     throw invalidOption("ttl", `text with a unit, such as "${ttl}s" or "${ttl}ms"`, ttl);
   const ttlMs = toMs((typeof ttl === "string" ? libraryTtl(ttl, SECONDS) : ttl) || DAY_SECONDS * SECONDS);

@@ -319,9 +319,12 @@ describe("RingholdStore", () => {
     expect(await store.get("again")).not.toBeNull();
   });
 
-  test.each([3_600, 86_400, 2_592_000, "soon"])("the constructor refuses the ttl %j", (ttl) => {
-    expect(() => new RingholdStore({ cache, ttl })).toThrow(/Option ttl/);
-  });
+  test.each([3_600, 18_000, 36_000, 86_400, 2_592_000, "soon"])(
+    "the constructor refuses the ttl %j",
+    (ttl) => {
+      expect(() => new RingholdStore({ cache, ttl })).toThrow(/Option ttl/);
+    },
+  );
 
   test("the constructor throws ERR_INVALID_OPTION for a touchAfter that is no duration", () => {
     for (const touchAfter of ["soon", -1])
