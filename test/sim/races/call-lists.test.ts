@@ -6,7 +6,7 @@ import { ClientCore } from "../../../src/client/core/client-core.ts";
 import { ClientDriver } from "../../../src/client/driver/client-driver.ts";
 import { LIST_BYTES_MAX } from "../../../src/core/messages/limits.ts";
 import { KeptResults } from "../../../src/core/replica/kept-results.ts";
-import { budget } from "../../support/budget.ts";
+import { budget, firstIfQuick, IS_QUICK_TIER } from "../../support/budget.ts";
 import { advance } from "../virtual/runtime.ts";
 import { sleep } from "../virtual/timers.ts";
 import { prngFor } from "../world/randomness.ts";
@@ -56,7 +56,7 @@ const LARGE = { storeBytesMax: 64 * 1024 * 1024 };
 
 const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0);
 
-test.each(["quorum", "async"] as const)(
+test.each(firstIfQuick(["quorum", "async"] as const))(
   "every pair of calls on a key shares rounds, and returns what it does one by one, in mode %s",
   async (defaultWrite) => {
     const scene = await startScene({ node: { defaultWrite } });
@@ -71,7 +71,7 @@ test.each(["quorum", "async"] as const)(
 
 test("a retried list reports its first results when its coordinator has died", checkLostReply);
 
-test.each(times(6, (index) => [index + 1, index % 2 === 1] as const))(
+test.each(times(budget(6, 2), (index) => [index + 1, index % 2 === 1] as const))(
   "a retried async list reports its first results, seed %i, missed by its new coordinator: %s",
   checkLostAsyncReply,
 );
@@ -89,8 +89,9 @@ test("getEntry has a version that matches only for the last set of a list", asyn
   await checkVersions(await startScene());
 });
 
-test.each(times(budget(12, 3), (index) => index + 1))(
+test.each(times(12, (index) => index + 1))(
   "lists of two clients count each increment once when nodes are killed, seed %i",
+  { skip: IS_QUICK_TIER },
   async (seed) => {
     const replicas = seed % 3 === 0 ? 5 : 3;
     const { world, own, other, wait } = await startScene({
@@ -179,6 +180,7 @@ test("a list ends before its values or its results exceed their bound", async ()
 
 test.each([300_000, 700_000])(
   "a list sends only the last of its values of %i bytes, although each is read",
+  { skip: IS_QUICK_TIER },
   async (size) => {
     const { own } = await startScene(LARGE);
     const value = (n: number) => `${n % 10}`.repeat(size);
@@ -231,7 +233,7 @@ test("random lists of sets, reads and deletes return what they do one by one", a
   const prng = prngFor(1, "calls");
   const kinds = NAMED.filter(([name]) => !/rateLimit|sorted|async|to all/.test(name));
 
-  for (const round of times(budget(300, 40), String)) {
+  for (const round of times(budget(300, 10), String)) {
     const calls = [...times(12, () => kinds[prng.below(kinds.length)]!), ...times(2, () => NAMED[2]!)];
     const make = (cache: Cache, key: string, n: number) =>
       calls[n]![1](cache, key, n).catch(({ code }) => code);
@@ -272,6 +274,7 @@ test("touch and get share a list when the stored value exceeds a list's bound", 
 
 test.each([10, 5_000])(
   "a list is admitted to a full quota by what it adds to a hash of %i fields",
+  { skip: IS_QUICK_TIER },
   async (size) => {
     const { own } = await startScene({ storeBytesMax: 4 * 1024 * 1024, eviction: "volatile" });
     await own(async (cache) => {
@@ -345,7 +348,7 @@ test("a list of async writes succeeds when only one replica is left", async () =
   expect(results).toEqual([true, true, 3, 3]);
 });
 
-test.each(["quorum", "async"] as const)(
+test.each(firstIfQuick(["quorum", "async"] as const))(
   "a backlog shares a list when only the first replica is upgraded, in mode %s",
   async (defaultWrite) => {
     const scene = await startScene({ node: { defaultWrite } });
@@ -386,6 +389,7 @@ test.each([
   { outdated: ["n2", "n3"], size: 20, failed: 20 },
 ])(
   "$size waiting increments fail as maybe only in a list that no node can retry, beside the old $outdated",
+  { skip: IS_QUICK_TIER },
   async ({ outdated, size, failed }) => {
     const scene = await startScene();
     const { world, own } = scene;
@@ -409,7 +413,9 @@ test.each([
   },
 );
 
-test("a key whose calls go one by one keeps its rate under three times that load", async () => {
+test("a key whose calls go one by one keeps its rate under three times that load", {
+  skip: IS_QUICK_TIER,
+}, async () => {
   const scene = await startScene();
   const key = await rollBack(scene, ["n1"]);
   const tripMs =
