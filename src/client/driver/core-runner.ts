@@ -15,6 +15,7 @@ import { readNow } from "../../io/time/clock.ts";
 import type { TickScheduler } from "../../io/time/tick-scheduler.ts";
 import type { ClientCore } from "../core/client-core.ts";
 import type { ClientEffect, ClientInput } from "../core/contract/state-machine-types.ts";
+import { BLOCKED_MS as PAUSE_MS } from "../core/requests/queued-calls.ts";
 import type { Connections } from "./connections.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";
@@ -80,11 +81,13 @@ export class CoreRunner {
     let now = firstNow;
     try {
       let input: ClientInput | undefined = first;
-      while (input !== undefined) {
+      for (;;) {
         if (this.gate?.holds(input, now.monoMs) !== true)
           for (const effect of this.#core.step(input, now)) this.#carryOut(effect);
         input = this.#inputs.shift();
-        if (input !== undefined) now = readNow();
+        if (input === undefined) break;
+        now = readNow();
+        if (now.monoMs - firstNow.monoMs >= PAUSE_MS) input = afterPause(input, now);
       }
     } finally {
       this.#isStepping = false;
@@ -136,4 +139,10 @@ export class CoreRunner {
         assertNever(effect);
     }
   }
+}
+
+/** A pause while a patient call was queued must not expire it before its deadline can be extended. */
+function afterPause(input: ClientInput, { monoMs }: Now): ClientInput {
+  if ((input.kind !== "call" && input.kind !== "gets") || input.isPatient !== true) return input;
+  return { ...input, deadlineMs: Math.max(input.deadlineMs, monoMs + PAUSE_MS) };
 }

@@ -74,15 +74,22 @@ export class Pacer {
     return Math.ceil(Math.max(window, Math.min(sets * GROUP_CALLS, CALLS_MAX)) / sets);
   }
 
+  /** How long this process has been paused since the last review, which shows in the core's overdue timer. */
+  pausedMs(nowMs: number): number {
+    if (nowMs - this.#reviewedMs < BLOCKED_MS) return 0;
+    const lateMs = nowMs - Math.max(this.#reviewedMs, this.ports.driver.core.deadline());
+    return lateMs < BLOCKED_MS ? 0 : lateMs;
+  }
+
   /** Brings the deadlines of the requests in flight up to date. Call it before one of them can time out. */
   review(): void {
     if (this.sets.size === 0) return;
     const nowMs = this.ports.driver.nowMs();
     if (nowMs < this.#reviewedMs + REVIEW_MS) return;
     const { core } = this.ports.driver;
-    const dueMs = Math.max(this.#reviewedMs, core.deadline());
+    const pausedMs = this.pausedMs(nowMs);
     this.#reviewedMs = nowMs;
-    for (const set of this.sets) set.review(nowMs, nowMs - dueMs >= BLOCKED_MS ? nowMs - dueMs : 0);
+    for (const set of this.sets) set.review(nowMs, pausedMs);
     if (core.unavailable.size > 0) for (const burst of this.bursts) burst.passStalled(core.unavailable);
     const [oldest] = this.bursts;
     if (oldest !== undefined)
@@ -124,9 +131,12 @@ export class PacedCalls implements CallSet {
     this.#limits = limits;
   }
 
+  /** It allows for a pause that no review has seen yet: the garbage collector can cause one at any point. */
   get deadlineMs(): number {
-    if (this.isFilling) return this.#pacer.ports.driver.nowMs() + this.#limits.timeoutMs;
-    return Math.min(this.#endMs, this.#progressMs + this.#limits.timeoutMs);
+    const nowMs = this.#pacer.ports.driver.nowMs();
+    if (this.isFilling) return nowMs + this.#limits.timeoutMs;
+    const progressMs = Math.min(nowMs, this.#progressMs + this.#pacer.pausedMs(nowMs));
+    return Math.min(this.#endMs, progressMs + this.#limits.timeoutMs);
   }
 
   get isHolding(): boolean {

@@ -5,8 +5,8 @@ import { describe, expect, test } from "vitest";
 import type { CacheError } from "../../../src/base/errors.ts";
 import type { Cache } from "../../../src/client/cache.ts";
 import { SimulatedApplication } from "../virtual/application.ts";
-import { complete } from "../virtual/runtime.ts";
-import { sleep } from "../virtual/timers.ts";
+import { complete, enter } from "../virtual/runtime.ts";
+import { nextTurn, sleep } from "../virtual/timers.ts";
 import { Processors } from "../world/processors.ts";
 import { startScene } from "./client-scene.ts";
 
@@ -138,6 +138,53 @@ describe("a burst that takes longer than the timeout succeeds", () => {
 
     expect(failures.flat()).toEqual([]);
   });
+});
+
+test.each([
+  { action: "then aborts some calls", atMs: [2_000], aborts: true },
+  { action: "then reads a held key", atMs: [2_000], aborts: false },
+  { action: "keeps reading a held key", atMs: times(20, (n) => 100 * (n + 1)), aborts: false },
+])("a burst succeeds when its application blocks for two seconds, and $action", async ({ atMs, aborts }) => {
+  const { world } = await startScene();
+  const application = new SimulatedApplication("new", world);
+  const controller = new AbortController();
+
+  const failures = await complete(application, async () => {
+    const cache = application.connect();
+    await sleep(100);
+    const reads = times(1_500, (n) => cache.get(`k${n}`, n < 1_000 ? { signal: controller.signal } : {}));
+    const burst = failuresOf([...reads, cache.take("last")]);
+    await nextTurn();
+    const act = () => (aborts ? controller.abort() : void failuresOf([cache.get("last")]));
+    application.loop.hold();
+    for (const ms of atMs) world.queue.after(ms, () => enter(application, act));
+    world.queue.after(2_001, () => application.loop.release(() => {}));
+    return await burst;
+  });
+
+  expect(failures.filter((error) => error !== controller.signal.reason)).toEqual([]);
+});
+
+test("a burst succeeds when the garbage collector pauses its client while it handles replies", async () => {
+  const { world } = await startScene();
+
+  for (let pauseAt = 1; pauseAt < 4_000; pauseAt += 197) {
+    const application = new SimulatedApplication(`new${pauseAt}`, world);
+    let clockReads = Number.NEGATIVE_INFINITY;
+    Object.defineProperty(application.loop, "now", {
+      get: () => application.loop.clock.now(world.nowMs + (++clockReads < pauseAt ? 0 : 1_500)),
+    });
+
+    const failures = await complete(application, async () => {
+      const cache = application.connect();
+      await sleep(100);
+      const burst = failuresOf(times(1_200, (n) => cache.hash(`k${n}`).get("field")));
+      clockReads = 0;
+      return await burst;
+    });
+
+    expect(failures.length, `paused at reading ${pauseAt} of the clock`).toBe(0);
+  }
 });
 
 test("invalidateTags sends the batches of a burst one after another", async () => {

@@ -19,7 +19,12 @@ interface Open {
 class SlowDriver
   implements Pick<ClientDriver, "nowMs" | "hold" | "start" | "startGets" | "extend" | "cancel">
 {
-  readonly core = { windows: 0, connected: ["a:1"], troubleCounts: {} };
+  readonly core = {
+    windows: 0,
+    connected: ["a:1"],
+    troubleCounts: {},
+    deadline: () => Number.POSITIVE_INFINITY,
+  };
   readonly firstConnection = { refusal: () => undefined };
   readonly options = {};
   readonly #open = new Map<number, Open>();
