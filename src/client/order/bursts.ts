@@ -19,7 +19,7 @@ const ORDINARY_BYTES_MAX = 8 * 2 ** 20;
 /** Beside this many bursts, none begins. That bounds a backlog which grows too slowly to be shed. */
 const BURSTS_MAX = 256;
 
-/** The requests that one call makes one after another. Once one is in a burst, so are the rest. */
+/** The requests that one call makes one after another. Once one is in a burst, the next follows it. */
 export interface CallChain {
   last: OrderedCall | undefined;
 }
@@ -109,6 +109,8 @@ function maybeFollow(call: OrderedCall): boolean {
   const burst = chain.last?.set;
   chain.last = call;
   if (!(burst instanceof PacedCalls)) return false;
+  // A wait for another client's load must not keep a burst open: bursts that pile up mean an overload.
+  if (call.step.kind === "unordered" && !burst.isHolding) return false;
   call.hasDefaultTimeout = true;
   burst.include(call);
   return true;

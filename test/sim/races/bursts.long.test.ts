@@ -345,6 +345,37 @@ describe.each([17, 200])("each of %i calls in a turn ends within its own timeout
   });
 });
 
+test("a burst succeeds while earlier bursts of getOrSet wait for another client's slow loads", async () => {
+  const { world, own, other } = await startScene();
+  world.connections.processors = new Processors(world.queue, 2, 1);
+  // The first messages of a kind cost more, which would make a real overload.
+  const warmUp = async (cache: Cache, prefix: string) => {
+    for (let turn = 0; turn < 40; turn++) {
+      await Promise.all(times(100, (n) => cache.getOrSet(`${prefix}${turn}:${n}`, () => n)));
+      await Promise.all(sets(cache, 100));
+    }
+  };
+  const ask = async (cache: Cache, load: () => Promise<string>) => {
+    const calls: Promise<string>[] = [];
+    for (let turn = 0; turn < 8; turn++) {
+      calls.push(...times(300, (n) => cache.getOrSet(`${turn}:${n}`, load)));
+      await sleep(150);
+    }
+    return calls;
+  };
+  await own((cache) => warmUp(cache, "own"));
+  await other((cache) => warmUp(cache, "other"));
+  await other((cache) => ask(cache, () => sleep(6_000).then(() => "other's")));
+
+  const { failures, values } = await own(async (cache) => {
+    const waiting = await ask(cache, async () => "own");
+    return { failures: await failuresOf(sets(cache, 3 * COUNT)), values: await Promise.all(waiting) };
+  });
+
+  expect(failures.length).toBe(0);
+  expect(new Set(values)).toEqual(new Set(["other's"]));
+});
+
 test("get takes turns with the releases of 4,000 locks", async () => {
   const { own, msOf } = await startSlowScene();
 
