@@ -66,7 +66,6 @@ test.each(firstIfQuick(["quorum", "async"] as const))(
     for (const [[first, one], [second, other]] of pairs.filter((_, index) => index % step === 0))
       await checkPair(scene, `${first}, ${second}`, [one, other]);
   },
-  120_000,
 );
 
 test("a retried list reports its first results when its coordinator has died", checkLostReply);
@@ -245,7 +244,7 @@ test("random lists of sets, reads and deletes return what they do one by one", a
     results.push(await own((cache) => make(cache, round, calls.length - 1)));
     expect(results, calls.map(([name]) => name).join()).toEqual([...expected, expected.at(-1)]);
   }
-}, 120_000);
+});
 
 test("a list sends a replaced value whole if a call depends on it", async () => {
   const { own } = await startScene();
