@@ -28,11 +28,15 @@ import { ErrorReply, type Reply } from "../protocol/reply.ts";
 export const RECENT_MS = QUICK_PREPARE_MS + 750;
 /** A version of this age is old for any pass: its transaction has ended. */
 const COMMIT_MS_MAX = 2 * PREPARE_MS_MAX;
-/** A read fails once it has made this many passes and has taken this long. */
-const PASSES_MIN = 8;
+/**
+ * A read fails once it has made this many passes and has taken this long. One commit can tear two passes, and
+ * reservations do not outlast the pass of a large read.
+ */
+const PASSES_MIN = 16;
 const READ_MS_MAX = 2_000;
-/** A read reserves no more keys. If more keep changing, or after `PASSES_MIN`, only transactions tear it. */
+/** A read reserves no more keys. If more keep changing, or after more passes, only transactions tear it. */
 const BUSY_KEYS_MAX = 64;
+const BUSY_PASSES_MAX = 8;
 /** Looking at the own copies of more keys at once would stall the node. */
 const OWN_VERSIONS_MAX = 4_096;
 
@@ -67,7 +71,8 @@ export function readSnapshot(call: Call, context: Parameters<KeyHandler>[1], rea
       const nowMs = monotonicMs();
       const stamps = failureOf(answers) === undefined ? answers.map(stampIn) : [];
       const all = tornAt(stamps, known, { tookMs: nowMs - sinceMs, wallMs: services.wallMs() });
-      const isTooBusy = count >= PASSES_MIN || (count > 1 && releases.length + all.length > BUSY_KEYS_MAX);
+      const isTooBusy =
+        count >= BUSY_PASSES_MAX || (count > 1 && releases.length + all.length > BUSY_KEYS_MAX);
       const torn = isTooBusy ? all.filter((index) => isByTransaction(stamps[index]!)).slice(0, 1) : all;
       if (torn.length > 0 && (count < PASSES_MIN || nowMs < untilMs)) {
         if (count > 1) releases.push(...torn.map((index) => services.reservations.add([keys[index]!])));
