@@ -12,7 +12,6 @@ import type { Forward, Forwarded, ForwardedRequest, SlotQuery } from "../message
 import type { LeasesRevoked } from "../messages/read-leases.ts";
 import type {
   ClearReplicaReply,
-  Decide,
   Invalidated,
   PromiseReply,
   ReadReplicaReply,
@@ -31,7 +30,6 @@ import { BATCH_SEQ_MIN, isRecordKey } from "../store/entry.ts";
 import type { CommitParticipant, OwnReply, OwnRequest } from "../transactions/commit-participant.ts";
 import { isFenced, PROGRESS } from "../transactions/read-fences.ts";
 import { FastPathHandler } from "../write/fast-path-handler.ts";
-import { isOfferTo, shouldOffer } from "../write/intent-offers.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
 import { OwnerHandover } from "./owner-handover.ts";
 import { WriteResponder } from "./write-responder.ts";
@@ -142,20 +140,7 @@ export class Coordinator {
       notAfter: own.notAfter,
       begunAt: own.operation?.begunAt ?? now.monoMs,
     };
-    if (!shouldOffer(this.#context, request, now)) {
-      this.write(request, replyTo, false, now);
-      return;
-    }
-    const tell: typeof replyTo.tell = (reply, at) =>
-      reply.kind === "failed" ? this.write(request, replyTo, false, at) : replyTo.tell(reply, at);
-    this.write({ ...request, isDecidedHere: true }, { type: "own", id: 0, tell }, false, now);
-  }
-
-  /** Refuses the offer of a write intent that would overtake the key's queue (`write/intent-offers.ts`). */
-  refusalOf(message: Decide): ReplicateReply | undefined {
-    if (!isOfferTo(this.#context.view, message) || !this.#runner.isChanging(message.entry.key))
-      return undefined;
-    return { kind: "replicated", id: message.id, status: "newer", isInSync: false, heldVersion: 0 };
+    this.write(request, replyTo, false, now);
   }
 
   /** The owner of a transaction's record is its coordinator, unless the ring has changed. */

@@ -1,11 +1,9 @@
 // Mutants of failover and retry deduplication. `controls.ts` lists them.
 
-import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { CopiedVersions } from "../../../src/core/cluster/copied-versions.ts";
 import { CopySenders } from "../../../src/core/cluster/copy-senders.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
-import { isPrepared } from "../../../src/core/store/entry.ts";
 import { disableFailover } from "../../support/no-failover.ts";
 import type { NodeFactory } from "../world/node-process.ts";
 import { createCoreClient } from "../world/subjects.ts";
@@ -40,18 +38,6 @@ class NeverFinal extends WrappedNode {
   }
 }
 
-/** A broken first replica that accepts the offer of a write intent over any version. */
-class CredulousFirst extends WrappedNode {
-  override step(input: Input, now: Now): readonly Effect[] {
-    if (input.kind !== "peer" || input.message.kind !== "decide") return super.step(input, now);
-    const { entry, basis } = input.message;
-    const { ring, self } = this.view!; // a real node has one
-    if (basis !== "held" || !isPrepared(entry) || ring?.ownerOf(slotOfKey(entry.key)) !== self)
-      return super.step(input, now);
-    return super.step({ ...input, message: { ...input.message, basis: "promised" } }, now);
-  }
-}
-
 const withoutFailover: ClientFactory = (spec) => {
   const client = createCoreClient(spec);
   return {
@@ -68,13 +54,6 @@ const withoutFailover: ClientFactory = (spec) => {
 };
 
 export const RETRY_MUTANTS: readonly Control[] = [
-  {
-    name: "unchecked-offers",
-    title: "a first replica stores another node's write intent without comparing its base",
-    overrides: { createNode: (...made) => new CredulousFirst(...made) },
-    scenario: "transfers",
-    catches: ["transactions are strictly serializable"],
-  },
   ...["kill", "pause", "deploy", "scale-down"].map((fault) => ({
     name: `no-failover-${fault}`,
     title: "a client asks only the first replica of a key",
