@@ -24,7 +24,7 @@ export const REGRESSIONS: Readonly<
   },
   "stop waits for a copying member": {
     scenario: "faulty-steps",
-    seed: 29,
+    seed: 11,
     fault: "all nodes stopped, and the sources exited before a copying member could finish",
   },
   "stop waits for a joining node": {
