@@ -20,7 +20,7 @@ import {
 } from "../collections/open-collection.ts";
 import { WHOLE_BYTES_MAX, WHOLE_IF_SMALL } from "../collections/selection.ts";
 import type { Entry } from "../messages/values.ts";
-import { bareValue, hasLongHeader, metadataBytesOf } from "../shared/entry-metadata.ts";
+import { bareValue, hasLongHeader, withMetadataOf } from "../shared/entry-metadata.ts";
 import { type EntryVersion, isPrepared, isSameVersion } from "./entry.ts";
 import type { RecordTable } from "./record-table.ts";
 import type { Patch, StreamedEntry } from "./store.ts";
@@ -232,7 +232,10 @@ export class StoredCollections {
     if (!this.#isSelectable(ref, key)) return undefined;
     const prefix = this.#table.valuePrefixOf(ref);
     const header = hasLongHeader(prefix) ? undefined : headerOf(prefix);
-    return header && prefix.value?.slice(0, metadataBytesOf(prefix) + headerBytes(header.layout));
+    if (header === undefined) return undefined;
+    // The metadata must state the outline's length, as in `outlineOf`: a patch is checked against its bytes.
+    const { format, value } = bareValue(prefix);
+    return withMetadataOf(prefix, { format, value: value!.slice(0, headerBytes(header.layout)) }).value;
   }
 
   #headOf(ref: number, key: string): Uint8Array | undefined {

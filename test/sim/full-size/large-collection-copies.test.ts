@@ -7,6 +7,7 @@ import { headerOf, NO_PAYLOAD, packRecords } from "../../../src/core/collections
 import { OUTLINE } from "../../../src/core/collections/selection.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
+import { EVICTED_LAST_HEADER } from "../../../src/core/shared/entry-metadata.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { createDirectClient } from "../world/subjects.ts";
 import { World } from "../world/world.ts";
@@ -28,6 +29,8 @@ function startBusyCluster() {
   const client = world.startClient("c1");
   world.run(2_000);
   const counts = { added: 0, failed: 0, wholeCopies: 0 };
+  // Sets have this header by default.
+  const metadata = EVICTED_LAST_HEADER;
   let next = 0;
   const add = (count: number): void => {
     const names = Array.from({ length: count }, () =>
@@ -37,7 +40,7 @@ function startBusyCluster() {
       "set",
       names.map((name) => [name, NO_PAYLOAD]),
     );
-    const change = { type: "edit", operation: "put", members, by: 0, ttlMs: 0, metadata: undefined } as const;
+    const change = { type: "edit", operation: "put", members, by: 0, ttlMs: 0, metadata } as const;
     client.call({ f: "write", key: KEY, change }, 1_000, ({ ok }) => {
       counts[ok ? "added" : "failed"] += count;
     });
