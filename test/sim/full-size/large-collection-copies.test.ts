@@ -1,6 +1,6 @@
 // A replica catches up with a busy collection whose whole copy takes longer than any write may.
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { utf8Bytes } from "../../../src/base/text/utf8.ts";
 import { headerOf, NO_PAYLOAD, packRecords } from "../../../src/core/collections/collection-format.ts";
@@ -22,15 +22,13 @@ const MEGABITS_PER_SECOND = 5;
 const IDS = ["n1", "n2", "n3", "n4"];
 
 /** A cluster of three nodes with the collection, to which a client adds a member every 10 ms. */
-function startBusyCluster() {
+function startBusyCluster(metadata: Uint8Array | undefined) {
   const options = { seed: 1, hashes, codecEvery: 16, storeBytesMax: 64 << 20, hasDefaultReaders: false };
   const world = new World({ ...options, createClient: createDirectClient, network: { tailChance: 0 } });
   world.bootCluster(3);
   const client = world.startClient("c1");
   world.run(2_000);
   const counts = { added: 0, failed: 0, wholeCopies: 0 };
-  // Sets have this header by default.
-  const metadata = EVICTED_LAST_HEADER;
   let next = 0;
   const add = (count: number): void => {
     const names = Array.from({ length: count }, () =>
@@ -113,23 +111,29 @@ function failOverToLagging({ world, write, replicas }: Cluster): void {
   world.restart(first!);
 }
 
-test.each([
-  ["a pause of the first replica", 0, pause(0, 3_000)],
-  ["a pause of the second replica", 0, pause(1, 3_000)],
-  ["a restart of the first replica", 1, restart(0)],
-  ["a failover to a replica that lags", 1, failOverToLagging],
-  ["a join", 1, join],
-  ["a join over a slow link", 1, joinSlowly],
-])("After %s, no write fails, and replicas agree after %i whole copies", (_, wholeCopies, disturb) => {
-  const cluster = startBusyCluster();
-  const { world, counts, write, sizes } = cluster;
+// By default a set has this header, and a hash has none.
+describe.each([
+  ["with metadata", EVICTED_LAST_HEADER],
+  ["without metadata", undefined],
+])("A collection %s", (_kind, metadata) => {
+  test.each([
+    ["a pause of the first replica", 0, pause(0, 3_000)],
+    ["a pause of the second replica", 0, pause(1, 3_000)],
+    ["a restart of the first replica", 1, restart(0)],
+    ["a failover to a replica that lags", 1, failOverToLagging],
+    ["a join", 1, join],
+    ["a join over a slow link", 1, joinSlowly],
+  ])("After %s, no write fails, and replicas agree after %i whole copies", (_, wholeCopies, disturb) => {
+    const cluster = startBusyCluster(metadata);
+    const { world, counts, write, sizes } = cluster;
 
-  disturb(cluster);
-  write(6_000);
-  world.run(100);
+    disturb(cluster);
+    write(6_000);
+    world.run(100);
 
-  expect(counts).toMatchObject({ failed: 0, wholeCopies });
-  expect(sizes()).toEqual([counts.added, counts.added, counts.added]);
+    expect(counts).toMatchObject({ failed: 0, wholeCopies });
+    expect(sizes()).toEqual([counts.added, counts.added, counts.added]);
+  });
 });
 
 test("A collection keeps the limit of a value until the last node of the previous release is upgraded", () => {
