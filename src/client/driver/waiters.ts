@@ -83,6 +83,22 @@ export class ValueWaiter implements Waiter {
   }
 }
 
+/** Settles a promise with the outcome of one write, without the closure that a `SingleWaiter` would need. */
+export class OutcomeWaiter implements Waiter {
+  readonly #resolve: (outcome: Outcome) => void;
+  readonly #reject: (error: unknown) => void;
+
+  constructor(resolve: (outcome: Outcome) => void, reject: (error: unknown) => void) {
+    this.#resolve = resolve;
+    this.#reject = reject;
+  }
+
+  settle(result: CallResult): void {
+    if (result instanceof Error) this.#reject(result);
+    else this.#resolve(outcomeIn(result));
+  }
+}
+
 /** Decodes the value in a `get` reply. @throws {CacheError} ERR_PROTOCOL for undecodable bytes */
 export function decodedValue(reply: CallReply, decode: Decode): unknown {
   return reply.kind === "got" && reply.found ? decode(reply.format, reply.value) : undefined;

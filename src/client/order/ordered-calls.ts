@@ -85,7 +85,7 @@ export class OrderedCalls {
       },
       progressed: ({ ticket }, nowMs) => {
         if (this.#order.hasRanges) this.#waiting.restartIdleTimeouts(nowMs);
-        else this.#waiting.restartKey(ticket.key, nowMs);
+        else if (this.#order.hasKey(ticket.key)) this.#waiting.restartKey(ticket.key, nowMs);
       },
     });
     this.#bursts = new Bursts(this.pacer);

@@ -58,11 +58,14 @@ export class WaitingCalls {
   }
 
   deadlineOf(call: OrderedCall): number {
-    const { deadlineMs } = this.limitOf(call);
+    const limit = this.limitOf(call);
+    const { deadlineMs } = limit;
     if (!call.hasDefaultTimeout) return deadlineMs;
     const keyMs = this.#keysRestartedMs.size === 0 ? undefined : this.#keysRestartedMs.get(call.ticket.key);
     const restartedMs = Math.max(this.#restartedMs, keyMs ?? this.#restartedMs);
-    return Math.max(deadlineMs, call.set?.deadlineMs ?? deadlineMs, restartedMs + call.timeoutMs);
+    // A set's deadline reads the clock, which is too costly to do twice.
+    const setMs = call.set === undefined || call.set === limit ? deadlineMs : call.set.deadlineMs;
+    return Math.max(deadlineMs, setMs, restartedMs + call.timeoutMs);
   }
 
   /** Starts the idle timeouts of the calls on this key again. */

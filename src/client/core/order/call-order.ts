@@ -100,6 +100,11 @@ export class CallOrder<Call> {
     return this.#rangeCount > 0;
   }
 
+  /** Whether a call on this key is open. */
+  hasKey(key: string): boolean {
+    return this.#lastOfKey.get(key) !== undefined;
+  }
+
   /** Appends the ticket. Its call does not start before it is wanted. */
   enter(ticket: Ticket<Call>): void {
     ticket.number = ++this.#number;
