@@ -85,10 +85,16 @@ const NEXT_IN_BATCH = 3;
 /** Creation times are kept for this many blocks of records, which costs a thousandth of the table's reach. */
 const BLOCKS = 1_024;
 
+type Stored = Omit<KnownOperation, "fence">;
 type Batch = Pick<Entry, "opClient" | "opSeq" | "version">;
 
 /** A bounded table of recent writes, by client ID and sequence number. Client IDs are above 0. */
 export class DeduplicationTable {
+  /**
+   * Keeps the hidden class of {@link record}'s argument, with doubles. If V8 began with small integers, the
+   * first counter would outdate that class, and optimized code would convert the argument of every later set.
+   */
+  readonly storedShape: Stored = { version: 0.5, attempt: 0, number: 0.5, wasInSync: false };
   readonly #countMax: number;
   // Allocated at full size, because growing would cause a pause. The OS provides memory only on first use.
   readonly #doubles: Float64Array;
@@ -183,7 +189,7 @@ export class DeduplicationTable {
    * Records that an attempt of a client's write is stored here under a version. If several attempts stored
    * the same version, the highest attempt number is kept.
    */
-  record(client: number, seq: number, stored: Omit<KnownOperation, "fence">, marks = 0): void {
+  record(client: number, seq: number, stored: Stored, marks = 0): void {
     if (client === 0) return;
     let record = this.#findOrAdd(client, seq);
     const fence = Math.max(this.#words[record * WORDS + FENCE]!, stored.attempt);
