@@ -216,27 +216,19 @@ function parseIncrement(raw: unknown): Extract<Change, { type: "increment" }> {
   return { type: "increment", by: finite.parse(raw[0]), ttlMs: millis.parse(raw[1]) };
 }
 
-/** Decodes an increment that asks for the expiry, `[by, ttlMs, isPinned, metadata]`. */
-function parseExpiryIncrement(raw: unknown): Change {
+/**
+ * Decodes `[by, ttlMs, isPinned, metadata]`. Most increments have metadata and nothing else, so they avoid
+ * the cost of object spread.
+ */
+function parseIncrementWithOptions(raw: unknown, wantsExpiry: boolean): Change {
   check(Array.isArray(raw) && raw.length >= 4, "an array of at least 4 fields");
-  const [isPinned, metadata] = [bool.parse(raw[2]), value.parse(raw[3])];
-  const plain = {
-    type: "increment",
-    by: finite.parse(raw[0]),
-    ttlMs: millis.parse(raw[1]),
-    wantsExpiry: true,
-  } as const;
-  return isPinned || metadata
-    ? { ...plain, ...(isPinned && { isPinned }), ...(metadata && { metadata }) }
-    : plain;
+  const { type, by, ttlMs } = parseIncrement(raw);
+  const isPinned = bool.parse(raw[2]);
+  const metadata = wantsExpiry ? value.parse(raw[3]) : bytes.parse(raw[3]);
+  const plain = metadata === undefined ? { type, by, ttlMs } : { type, by, ttlMs, metadata };
+  if (!isPinned && !wantsExpiry) return plain;
+  return { ...plain, ...(isPinned && { isPinned }), ...(wantsExpiry && { wantsExpiry }) };
 }
-
-const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: boolean; metadata: Uint8Array }>({
-  by: finite,
-  ttlMs: millis,
-  isPinned: bool,
-  metadata: bytes,
-});
 
 const changeEdit = struct<Omit<CollectionEdit, "type">>({
   operation: oneOf<CollectionEdit["operation"]>({
@@ -283,11 +275,10 @@ export const change: Field<Change> = {
     if (value.type === "reserve") return [11, changeReserve.pack(value)];
     if (value.type === "rateLimit") return [14, changeRateLimit.pack(value)];
     if (value.type === "list") return [15, listedCalls.pack(value.calls)];
-    if (value.wantsExpiry)
-      return [13, [value.by, value.ttlMs, value.isPinned === true, value.metadata ?? null]];
-    const { metadata } = value;
-    if (metadata !== undefined)
-      return [9, changeTaggedIncrement.pack({ ...value, isPinned: value.isPinned === true, metadata })];
+    if (value.wantsExpiry || value.metadata !== undefined) {
+      const fields = [value.by, value.ttlMs, value.isPinned === true, value.metadata ?? null];
+      return [value.wantsExpiry ? 13 : 9, fields];
+    }
     return [value.isPinned ? 8 : value.integersOnly ? 5 : 3, [value.by, value.ttlMs]];
   },
   parse(raw) {
@@ -300,11 +291,7 @@ export const change: Field<Change> = {
     if (raw[0] === 5) return { ...parseIncrement(raw[1]), integersOnly: true };
     if (raw[0] === 7) return { type: "set", ...changeSet.parse(raw[1]), wantsVersion: true };
     if (raw[0] === 8) return { ...parseIncrement(raw[1]), isPinned: true };
-    if (raw[0] === 9) {
-      const { isPinned, ...rest } = changeTaggedIncrement.parse(raw[1]);
-      return { type: "increment", ...rest, ...(isPinned ? { isPinned } : {}) };
-    }
-    if (raw[0] === 13) return parseExpiryIncrement(raw[1]);
+    if (raw[0] === 9 || raw[0] === 13) return parseIncrementWithOptions(raw[1], raw[0] === 13);
     if (raw[0] === 6) return { type: "commit", items: transactionItems.parse(raw[1]) };
     if (raw[0] === 10) return { type: "edit", ...changeEdit.parse(raw[1]) };
     if (raw[0] === 11) return { type: "reserve", ...changeReserve.parse(raw[1]) };
