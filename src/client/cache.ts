@@ -497,7 +497,8 @@ export class Cache<V = unknown> {
 
   /**
    * Returns a handle to the hash (a map of fields) stored at `key`. Redis clients see the same hash. Nothing
-   * is sent until you call a method of the handle. `options` apply only when a write creates the key.
+   * is sent until you call a method of the handle. Every write adds `options.tags`, but the other options
+   * apply only when a write creates the key.
    *
    * @example
    * ```ts
@@ -511,7 +512,7 @@ export class Cache<V = unknown> {
   }
 
   /**
-   * Returns a handle to the set stored at `key`. `options` apply only when a write creates the key.
+   * Returns a handle to the set stored at `key`. `options` apply as for {@link hash}.
    *
    * @example
    * ```ts
@@ -523,7 +524,7 @@ export class Cache<V = unknown> {
   }
 
   /**
-   * Returns a handle to the sorted set stored at `key`. `options` apply only when a write creates the key.
+   * Returns a handle to the sorted set stored at `key`. `options` apply as for {@link hash}.
    *
    * @example
    * ```ts

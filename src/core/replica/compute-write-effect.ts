@@ -14,6 +14,7 @@ import {
   VALUE_FORMAT,
   type ValueFormat,
 } from "../messages/values.ts";
+import { TOO_MANY_TAGS, withTagsOf } from "../shared/entry-attributes.ts";
 import {
   asPinned,
   bareValue,
@@ -184,7 +185,9 @@ function increment(
   const number = { value: utf8Bytes(String(sum + 0)), format: VALUE_FORMAT.number };
   // Only Redis commands ask for integers, and their message has no room for metadata.
   const header = integersOnly ? EVICTED_LAST_HEADER : metadata;
-  const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: header }, number);
+  const before = current ? withTagsOf(metadata, current) : { format: VALUE_FORMAT.msgpack, value: header };
+  if (before === undefined) return TOO_MANY_TAGS;
+  const counter = withMetadataOf(before, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;
   return { type: "write", outcome: sum + 0, value, format, expiresAt };
 }
@@ -207,7 +210,9 @@ function takeTokens(change: RateLimitChange, current: Current | undefined, wallM
   const outcome = levelOf(own);
   const taken = outcome - levelAfter(change, outcome, change.costs);
   if (taken === 0 && (own.ownUntilMs > 0 || own.missing === 0)) return { type: "keep", outcome };
-  const before = current ?? { format: VALUE_FORMAT.msgpack, value: change.metadata };
+  const { metadata } = change;
+  const before = current ? withTagsOf(metadata, current) : { format: VALUE_FORMAT.msgpack, value: metadata };
+  if (before === undefined) return TOO_MANY_TAGS;
   return { type: "write", outcome, ...contentOf(afterTaking(buckets, own, taken), before) };
 }
 

@@ -5,7 +5,9 @@
 import { asciiText } from "../../base/text/utf8.ts";
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
+  bareValue,
   type CopySource,
+  hasLongHeader,
   hasMetadata,
   isEvictedLast,
   isPinned,
@@ -23,6 +25,8 @@ export const TOKEN_BYTES_MAX = 256;
 
 export type Attributes = Required<Pick<Metadata, "staleMs" | "tags" | "isPinned" | "isEvictedLast">>;
 
+type Encoded = Pick<Content, "format" | "value">;
+
 export const NO_ATTRIBUTES: Attributes = Object.freeze({
   staleMs: 0,
   tags: [],
@@ -31,7 +35,7 @@ export const NO_ATTRIBUTES: Attributes = Object.freeze({
 });
 
 /** Returns a copy of the value's attributes; `undefined` if it has none. */
-export function attributesOf({ format, value }: Pick<Content, "format" | "value">): Attributes | undefined {
+export function attributesOf({ format, value }: Encoded): Attributes | undefined {
   if (!hasMetadata(format, value)) return undefined;
   const hashes = tagHashesOf(value);
   const tags = tagsOf(value).map((text, index) => ({ hash: hashes[index]!, text: new Uint8Array(text) }));
@@ -60,6 +64,34 @@ export function withAttributes<Bare extends Content>(
   if (source !== undefined) markAsCopy(value, source);
   const stored = { format: VALUE_FORMAT.msgpack, value };
   return { ...bare, ...stored, expiresAt: keptUntil(stored, bare.expiresAt) };
+}
+
+/** A long header would be a miss to release 0.11.0, and would end the patching of a collection. */
+export const TOO_MANY_TAGS = Object.freeze({
+  type: "refuse",
+  code: "ERR_TOO_LARGE",
+  message: "Cannot add tags: the entry would have over 255 tags, or over 16 KiB of them",
+} as const);
+
+/**
+ * Returns the entry's value with the tags of an edit's `metadata` added, or `entry` itself if it has them all.
+ * Returns `undefined` for {@link TOO_MANY_TAGS}.
+ */
+export function withTagsOf(metadata: Uint8Array | undefined, entry: Encoded): Encoded | undefined {
+  const format = VALUE_FORMAT.msgpack;
+  if (!hasMetadata(format, metadata)) return entry;
+  // The writers of a popular key usually name the same tags in the same order.
+  const texts = hasMetadata(entry.format, entry.value) ? tagsOf(entry.value) : [];
+  const isKnown = (text: Uint8Array, index: number): boolean =>
+    text.length === texts[index]?.length && text.every((byte, at) => byte === texts[index]![at]);
+  if (tagsOf(metadata).every(isKnown)) return entry;
+  const own = attributesOf({ format, value: metadata })!; // it has a tag
+  const held = attributesOf(entry) ?? NO_ATTRIBUTES;
+  if (tagsBeyond(own, held).length === 0) return entry;
+  const tags = [...own.tags, ...tagsBeyond(held, own)];
+  const bare = bareValue({ format: entry.format, value: entry.value, expiresAt: 0 });
+  const tagged = withAttributes(bare, { ...held, tags });
+  return hasLongHeader(tagged) ? undefined : tagged;
 }
 
 export function isSameAttributes(

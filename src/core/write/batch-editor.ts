@@ -16,6 +16,7 @@ import { patchOf } from "../collections/collection-patch.ts";
 import { type OpenCollection, outlineOf, selectedOf, wholeValueOf } from "../collections/open-collection.ts";
 import { type CollectionEdit, VALUE_FORMAT } from "../messages/values.ts";
 import { type Current, type Decision, instantAfter } from "../replica/compute-write-effect.ts";
+import { TOO_MANY_TAGS, withTagsOf } from "../shared/entry-attributes.ts";
 import { bareValue, keptUntil, withMetadataOf } from "../shared/entry-metadata.ts";
 import { applyEdit, KIND_NAMES, MALFORMED, refusal } from "./collection-edits.ts";
 
@@ -47,16 +48,20 @@ export class BatchEditor {
     const open = current === undefined ? create(kind, edit.metadata) : this.#load(current);
     if (open?.collection.kind !== kind)
       return refusal("ERR_WRONG_TYPE", `The key holds a value that is not a ${KIND_NAMES[kind]}`);
-    const { placeholder, collection } = open;
+    const { collection } = open;
+    const tagged = current && withTagsOf(edit.metadata, current);
+    if (current !== undefined && tagged === undefined) return TOO_MANY_TAGS;
     collection.removeExpired(wallMs);
     this.#limits ??= { ...this.#limitsOf(), editMembersMax: EDIT_MEMBERS_MAX };
-    const outcome = applyEdit(collection, edit, this.#limits);
-    if (outcome === false) return { type: "keep", outcome };
-    if (typeof outcome === "object") return outcome;
-    this.#open = open;
+    const result = applyEdit(collection, edit, this.#limits);
+    if (result === false && tagged === current) return { type: "keep", outcome: false };
+    if (typeof result === "object") return result;
+    const outcome = Number(result);
+    // A patch cannot change the metadata, so a collection with new tags is no longer the stored one.
+    this.#open = tagged === current ? open : { placeholder: tagged!.value!, collection };
     collection.removeExpired(wallMs);
     if (collection.size === 0) return { type: "write", outcome, value: undefined, format: 0, expiresAt: 0 };
-    const edited = { value: placeholder, format: VALUE_FORMAT.msgpack };
+    const edited = { value: this.#open.placeholder, format: VALUE_FORMAT.msgpack };
     const expiresAt = isRevision
       ? keptUntil(edited, edit.ttlMs)
       : (current?.expiresAt ?? instantAfter(edit.ttlMs, wallMs));

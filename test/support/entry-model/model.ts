@@ -68,9 +68,10 @@ export class Model {
     this.#put(key, { value, expiresAt, staleFor: expiresAt === 0 ? 0 : staleFor, tags, pinned });
   }
 
-  /** Changes only the value. `creation` applies if the key is absent, except for its `staleFor`. */
+  /** Changes the value and adds tags. The rest of `creation` applies if the key is absent, except `staleFor`. */
   edit(key: string, value: Value, creation: Options = {}): void {
-    if (this.has(key)) this.amend(key, { value });
+    const held = this.entries.get(key);
+    if (held !== undefined) this.amend(key, { value, tags: [...held.tags, ...(creation.tags ?? [])] });
     else if (value.length > 0) this.set(key, value, { ...creation, staleFor: 0 });
   }
 

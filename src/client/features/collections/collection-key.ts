@@ -32,7 +32,7 @@ import {
 import { checkMemberCount, encodeMember, openCollection } from "../../values/collection-value.ts";
 import type { Decode } from "../../values/value-codec.ts";
 
-/** The TTL, tags and pinning of a collection. They apply only to the write that creates its key. */
+/** Every write of a collection adds the `tags`. The other options apply only when a write creates its key. */
 export type CollectionOptions = Omit<KeepOptions, "staleFor">;
 
 export interface CollectionKeyPorts extends Pick<CollectionEdit, "ttlMs" | "metadata"> {
