@@ -8,6 +8,7 @@ import { checkKey } from "../../../cluster/linearizability.ts";
 import { EVICTED_LAST_HEADER } from "../../../src/core/shared/entry-metadata.ts";
 import { UNDECIDED, Violation } from "../checkers/violation.ts";
 import type { ClientProcess } from "../world/client-process.ts";
+import { USUAL_CLOCK_ERROR_MS } from "../world/node-process.ts";
 import type { World } from "../world/world.ts";
 import { Callers } from "./callers.ts";
 
@@ -19,8 +20,8 @@ const STILL = { limit: 1, perMs: 2 ** 40, burst: 30 };
 const WRITES_PER_KEY = 20;
 const REFILLING = { limit: 30, perMs: 1_000, burst: 10 };
 const REFILLING_KEY = "bucket-xrefilling";
-/** How much two clocks that are right may differ. */
-const SKEW_MS = 10;
+/** How much two clocks that are right may differ, in whole milliseconds. A failover changes the clock. */
+const SKEW_MS = 2 * USUAL_CLOCK_ERROR_MS + 1;
 
 interface Taking {
   readonly costs: readonly number[];

@@ -99,7 +99,7 @@ export interface NodeEnvironment {
 }
 
 /** Wall clocks that are kept by a time daemon differ by up to this from the true time. */
-const USUAL_CLOCK_ERROR_MS = 20;
+export const USUAL_CLOCK_ERROR_MS = 20;
 /** A client handle that no connection has. Replies to it are discarded. */
 const NOBODY = 0;
 /** The node is told of a stall if its event loop was blocked for at least this long. */
