@@ -74,7 +74,7 @@ export const TOO_MANY_TAGS = Object.freeze({
 } as const);
 
 /**
- * Returns the entry's value with the tags of an edit's `metadata` added, or `entry` itself if it has them all.
+ * Returns the value with the tags of an edit's `metadata` added, or `entry` itself if it has them all.
  * Returns `undefined` for {@link TOO_MANY_TAGS}.
  */
 export function withTagsOf(metadata: Uint8Array | undefined, entry: Encoded): Encoded | undefined {

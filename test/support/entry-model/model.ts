@@ -68,7 +68,7 @@ export class Model {
     this.#put(key, { value, expiresAt, staleFor: expiresAt === 0 ? 0 : staleFor, tags, pinned });
   }
 
-  /** Changes the value and adds tags. The rest of `creation` applies if the key is absent, except `staleFor`. */
+  /** Changes the value and adds tags. Other options apply if the key is absent, except for `staleFor`. */
   edit(key: string, value: Value, creation: Options = {}): void {
     const held = this.entries.get(key);
     if (held !== undefined) this.amend(key, { value, tags: [...held.tags, ...(creation.tags ?? [])] });
