@@ -1,8 +1,8 @@
 // Application identity: decides which processes of a machine share a local cache.
 
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, join, sep } from "node:path";
-import { canonicalPath } from "./canonical-path.ts";
+import { canonicalPath, folderOf } from "./canonical-path.ts";
 import { environmentOf, type ProcessFacts } from "./environments.ts";
 import { packageNameOf } from "./package-name.ts";
 
@@ -41,14 +41,4 @@ function packageAbove(start: string): string | undefined {
     if (existsSync(join(folder, "package.json"))) return folder;
     if (folder === dirname(folder)) return undefined;
   }
-}
-
-/** The folder of an entry script; `undefined` if there is no script. */
-function folderOf(entry: string | undefined): string | undefined {
-  if (entry === undefined) return undefined;
-  // The path may not exist: `node app` runs app.js. It may also be a folder, as with `node .`.
-  const existing = [entry, dirname(entry)].find((path) => existsSync(path));
-  if (existing === undefined) return undefined;
-  const real = canonicalPath(existing);
-  return statSync(real).isDirectory() ? real : dirname(real);
 }

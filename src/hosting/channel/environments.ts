@@ -4,8 +4,7 @@
 // environment, or else starts one under the first free topic. With a topic named after the environment, a
 // process without NODE_ENV could not find the caches that run.
 
-import { existsSync } from "node:fs";
-import { canonicalPath } from "./canonical-path.ts";
+import { folderOf } from "./canonical-path.ts";
 import { packageNameOf } from "./package-name.ts";
 
 /** With more environments at once, `createCache` fails. */
@@ -16,8 +15,11 @@ const TEST_VARIABLES = [
   ...["NODE_TEST_CONTEXT", "VITEST", "MOCHA_WORKER_ID", "CUCUMBER_WORKER_ID"],
   ...["PLAYWRIGHT_TEST", "TEST_WORKER_INDEX", "TAP_CHILD_ID"],
 ];
-/** The packages of test runners that set no variable. The programs that their tests start are not marked. */
-const TEST_PACKAGES = ["mocha", "jasmine"];
+/** The packages of test runners that may set no variable, and then mark no program that a test starts. */
+const TEST_PACKAGES = [
+  ...["mocha", "jasmine", "jest", "jest-cli", "ava", "tape", "uvu", "qunit"],
+  ...["@cucumber/cucumber", "@hapi/lab", "@wdio/cli", "@wdio/local-runner"],
+];
 /** Jest defines this in the global object of each test file. */
 const JEST_GLOBAL = Symbol.for("jest-native-promise");
 
@@ -33,9 +35,9 @@ export function environmentOf(facts: ProcessFacts): string | undefined {
 }
 
 /** Whether this process is a test runner, or one has marked it. */
-export function hasTestRunner({ argv: [, script = ""], env, execArgv = [] }: ProcessFacts): boolean {
-  // A package's command is a link to its script.
-  const program = existsSync(script) ? packageNameOf(canonicalPath(script)) : "";
+export function hasTestRunner({ argv: [, script], env, execArgv = [] }: ProcessFacts): boolean {
+  const folder = folderOf(script);
+  const program = folder === undefined ? "" : packageNameOf(folder);
   if (TEST_PACKAGES.includes(program)) return true;
   // Next.js and webpack use Jest's pool of workers too, which sets Jest's variable. So it counts only in a
   // program that a worker has started, and not in production.

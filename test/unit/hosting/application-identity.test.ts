@@ -7,6 +7,12 @@ import { basename, dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { applicationOf, packageOf } from "../../../src/hosting/channel/application-identity.ts";
 
+/** Test runners that set no variable in the process that runs a test or its global setup. */
+const RUNNERS = [
+  ...["mocha", "jasmine", "jest", "jest-cli", "ava", "tape", "uvu", "qunit"],
+  ...["@cucumber/cucumber", "@hapi/lab", "@wdio/cli", "@wdio/local-runner"],
+];
+
 let root: string;
 
 beforeAll(() => {
@@ -18,17 +24,19 @@ beforeAll(() => {
     "node_modules/tool/package.json",
     "node_modules/pm2/ProcessContainer.js",
     "node_modules/jest-worker/processChild.js",
-    "node_modules/mocha/bin/mocha.js",
-    "node_modules/jasmine/bin/jasmine.js",
+    ...RUNNERS.map((name) => `node_modules/${name}/bin/${basename(name)}.js`),
     "shop/mocha.js",
     "shop/dist/package.json",
   ]) {
     mkdirSync(dirname(join(root, file)), { recursive: true });
     writeFileSync(join(root, file), "");
   }
-  const installed = ["pm2", "jest-worker", "tool", "mocha", "jasmine"];
+  const installed = ["pm2", "jest-worker", "tool", ...RUNNERS];
   for (const name of ["shop", ...installed.map((each) => `node_modules/${each}`)])
-    writeFileSync(join(root, name, "package.json"), JSON.stringify({ name: basename(name) }));
+    writeFileSync(
+      join(root, name, "package.json"),
+      JSON.stringify({ name: name.replace("node_modules/", "") }),
+    );
   symlinkSync(join(root, "shop"), join(root, "current"));
   symlinkSync(join(root, "node_modules/tool/package.json"), join(root, "bin/tool"));
   symlinkSync(join(root, "node_modules/mocha/bin/mocha.js"), join(root, "bin/runner"));
@@ -72,12 +80,20 @@ describe("applicationOf", () => {
     [false, "node_modules/lab/server.js", {}],
     [true, "node_modules/mocha/bin/mocha.js", {}],
     [true, "node_modules/jasmine/bin/jasmine.js", { NODE_ENV: "development" }],
+    [true, "node_modules/mocha/bin/mocha", {}],
     [true, "bin/runner", {}],
     [false, "shop/mocha.js", {}],
   ])("counts a process as a test (%s) with the script %s and %j", (isTest, script, env) => {
     const name = applicationOf({ argv: ["node", join(root, script)], env, cwd: () => root }, "shop");
 
     expect(name).toBe(isTest ? "shop (test)" : "shop");
+  });
+
+  test.each(RUNNERS)("counts %s as a test when NODE_ENV is development", (name) => {
+    const argv = ["node", join(root, `node_modules/${name}/bin/${basename(name)}.js`)];
+    const env = { NODE_ENV: "development" };
+
+    expect(applicationOf({ argv, env, cwd: () => root }, "shop")).toBe("shop (test)");
   });
 
   test("counts a worker as a test when it runs a test file of Jest", () => {
