@@ -122,8 +122,7 @@ export class RingholdStore extends Store {
   destroy<None extends never>(id: string, done?: None): Promise<boolean> | None;
   destroy(id: string, done?: Done): void;
   destroy(id: string, done?: Done): unknown {
-    const deleted = this.#writer.afterSaves(id, () => this.#sessions.delete(id));
-    return answer(deleted, done);
+    return answer(this.#writer.destroy(id), done);
   }
 
   /** Deletes all sessions. */

@@ -59,13 +59,20 @@ export class SessionWriter {
     try {
       return (await batch.applied).includes(save);
     } finally {
-      if (this.#batches.get(id) === batch) this.#batches.delete(id);
+      if (this.#batches.get(id)?.applied === batch.applied) this.#batches.delete(id);
     }
   }
 
   /** Runs `call` once the earlier saves of this session have settled, as a request need not await its own. */
   afterSaves<T>(id: string, call: () => Promise<T>): Promise<T> {
     return this.#batches.get(id)?.applied.then(call, call) ?? call();
+  }
+
+  /** Deletes a session between its earlier saves and the later ones, which therefore begin a new batch. */
+  destroy(id: string): Promise<boolean> {
+    const batch = this.#batches.get(id);
+    if (batch !== undefined) this.#batches.set(id, { ...batch, waiting: [] });
+    return this.afterSaves(id, () => this.#sessions.delete(id));
   }
 
   /** Returns the saves that took effect. */

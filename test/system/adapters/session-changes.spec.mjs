@@ -270,6 +270,15 @@ test("set does not bring back a session that a concurrent save has ended with an
   expect(await store.get("ended")).toBeNull();
 });
 
+test("set stores a session when the destroy before it still waits for earlier saves", async () => {
+  const store = new RingholdStore({ cache });
+  const save = (step) => store.set("again", { cookie: {}, step });
+
+  await Promise.all([save(1), save(2), store.destroy("again"), save(3)]);
+
+  expect(await store.get("again")).toEqual({ cookie: {}, step: 3 });
+});
+
 test("set copies a loaded session to another ID, and to another store", async () => {
   const [source, target] = ["source:", "target:"].map((prefix) => new RingholdStore({ cache, prefix }));
   await source.set("id", { cookie: {}, user: "ada" });
