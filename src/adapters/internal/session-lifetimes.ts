@@ -44,8 +44,9 @@ export class SessionLifetimes {
   /** Returns the time until the cookie expires (0 if it has), or the default TTL if it has no expiry date. */
   ttlOf(session: SessionData, cookie = session.cookie): number {
     if (typeof this.#ttl === "function") return this.#ttl(session) * SECONDS;
-    const expires = cookie?.expires;
-    if (expires === undefined || expires === null) return this.#ttl;
+    // In express-session, `false` makes a cookie last until the browser closes.
+    const expires = (cookie?.expires ?? false) as Date | false;
+    if (expires === false) return this.#ttl;
     return Math.min(COOKIE_MS_MAX, Math.max(0, new Date(expires).getTime() - Date.now()));
   }
 

@@ -229,6 +229,17 @@ describe.each([
     expect(Math.round(((await storedEntry()).expiresAt - Date.now()) / HOUR)).toBe(100);
   });
 
+  test.runIf(kind === "Express")("a save keeps the session when its cookie has expires: false", async () => {
+    const send = await logIn(ADA);
+
+    await send((session) => {
+      session.remember = false;
+      session.cookie.expires = false;
+    });
+
+    expect(await send()).toEqual({ ...ADA, remember: false });
+  });
+
   test("150 parallel requests on three servers each store their field", async () => {
     const send = await logIn({ seen: {} });
     const numbers = Array.from({ length: 150 }, (_, number) => number);
