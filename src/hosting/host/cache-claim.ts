@@ -3,12 +3,17 @@
 // Processes in another folder, with another temp folder or of another user cannot reach each other's host. So
 // while a host has users, it listens on machine-wide sockets that are named after what it serves. A host
 // takes its names before it looks for a rival's, so of two that start together at least one finds the other.
+//
+// A socket ends with its host, but the host's users may still hold locks. So a file names them too.
 
+import { unlessMissing } from "../../io/os/system-files.ts";
+import { canonicalPath } from "../channel/canonical-path.ts";
 import { isDeployed } from "../channel/environments.ts";
 import type { ErrorReport, HostPlan } from "../channel/host-messages.ts";
 import { MeetingPoint } from "../channel/meeting-point.ts";
-import type { Platform } from "../channel/shared-temp-folder.ts";
+import { type Platform, rendezvousFolder } from "../channel/shared-temp-folder.ts";
 import { hasUnclaimedRival } from "./unclaimed-rivals.ts";
+import { recordUsers, usedCacheIn } from "./user-record.ts";
 
 /** For systems without named sockets. On macOS, a terminal and a cron job have different temp folders. */
 const MACHINE_TEMP = "/tmp";
@@ -16,6 +21,8 @@ const MACHINE_TEMP = "/tmp";
 export class CacheClaim {
   /** As in the plan. A cache without an environment takes that of its first user that has one. */
   environment: string | undefined;
+  /** The cluster of an earlier host whose users were still running when this one took the name. */
+  survivedCluster: string | undefined;
   readonly #plan: HostPlan;
   readonly #secret: string | undefined;
   readonly #system: Platform | undefined;
@@ -41,6 +48,12 @@ export class CacheClaim {
     });
   }
 
+  /** Notes the processes that use the cache, for whose lifetime its name outlasts this host. */
+  record(pids: readonly number[], clusterId: string): void {
+    const own = this.environment === undefined ? "" : namesOf(this.#plan, this.environment).own;
+    if (this.#held.has(own)) recordUsers(() => this.#folderOf(own), pids, { clusterId, home: this.#home() });
+  }
+
   /** Gives up all names, so that an application can start in a new folder once it has stopped in the old. */
   release(): void {
     void this.#inTurn(async () => this.#drop([...this.#held.keys()]));
@@ -59,7 +72,11 @@ export class CacheClaim {
     // If another host has this name, a later call takes it over.
     await this.#maybeHold(common);
     if (earlier.includes(own)) return true;
+    const used = usedCacheIn(() => this.#folderOf(own));
+    this.survivedCluster = used?.clusterId;
+    // Only Linux tells a user from a later process with its PID. Elsewhere the survivor is refused instead.
     const hasRival =
+      (used !== undefined && used.home !== this.#home() && process.platform === "linux") ||
       (await Promise.all(rivals.map((name) => this.#isRivals(name)))).includes(true) ||
       (await hasUnclaimedRival({ ...this.#plan, environment }, this.#secret));
     this.#drop(hasRival ? [own, common] : earlier);
@@ -84,6 +101,15 @@ export class CacheClaim {
       this.#held.get(name)?.release();
       this.#held.delete(name);
     }
+  }
+
+  #home(): string {
+    return unlessMissing(() => canonicalPath(rendezvousFolder(this.#plan.application, this.#system))) ?? "";
+  }
+
+  #folderOf(name: string): string {
+    const temp = process.platform === "win32" ? undefined : MACHINE_TEMP;
+    return rendezvousFolder(`local cache ${name}`, this.#system, temp);
   }
 
   #pointOf(name: string): MeetingPoint {

@@ -1,6 +1,8 @@
 // A file that names a host's users. If the host is killed, the next one learns from it that a process may
 // still hold a lock, even while that process is too busy to attach and say so. Without a temp folder, the
 // next host learns this only when the process attaches.
+//
+// A local cache has a second such file under its machine-wide name (`cache-claim.ts`).
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,15 +10,23 @@ import { identifyProcess } from "../../io/os/os-process.ts";
 import { THIS_SYSTEM } from "../../io/os/process-info.ts";
 import { rendezvousFolder } from "../channel/shared-temp-folder.ts";
 
-interface UserRecord {
+const FILE = "users";
+
+export interface UsedCache {
   readonly clusterId: string;
+  /** Equal for the hosts that the same processes can reach. */
+  readonly home?: string;
+}
+
+interface UserRecord extends UsedCache {
   readonly users: readonly { readonly pid: number; readonly startTime: string | undefined }[];
 }
 
-export function recordUsers(topic: string, pids: readonly number[], clusterId: string): void {
-  const record: UserRecord = { clusterId, users: pids.map((pid) => ({ pid, startTime: startTimeOf(pid) })) };
+/** @param folderOf Returns the rendezvous folder, and may throw. */
+export function recordUsers(folderOf: () => string, pids: readonly number[], cache: UsedCache): void {
+  const record: UserRecord = { ...cache, users: pids.map((pid) => ({ pid, startTime: startTimeOf(pid) })) };
   try {
-    writeFileSync(fileOf(topic), JSON.stringify(record));
+    writeFileSync(join(folderOf(), FILE), JSON.stringify(record));
   } catch {
     // There is no usable temp folder.
   }
@@ -24,19 +34,20 @@ export function recordUsers(topic: string, pids: readonly number[], clusterId: s
 
 /** The cluster ID of the previous host, if one of its users is still running. */
 export function survivedCluster(topic: string): string | undefined {
+  return usedCacheIn(() => rendezvousFolder(topic))?.clusterId;
+}
+
+/** The recorded cache, if one of its users is still running. */
+export function usedCacheIn(folderOf: () => string): UsedCache | undefined {
   try {
-    const { clusterId, users } = JSON.parse(readFileSync(fileOf(topic), "utf8")) as UserRecord;
+    const { users, ...cache } = JSON.parse(readFileSync(join(folderOf(), FILE), "utf8")) as UserRecord;
     const isUsed = users.some(
       ({ pid, startTime }) => startTime !== undefined && startTimeOf(pid) === startTime,
     );
-    return isUsed ? clusterId : undefined;
+    return isUsed ? cache : undefined;
   } catch {
     return undefined;
   }
-}
-
-function fileOf(topic: string): string {
-  return join(rendezvousFolder(topic), "users");
 }
 
 /** `undefined` for a process that has ended. Outside Linux the start time is too slow to read. */

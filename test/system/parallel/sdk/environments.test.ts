@@ -4,7 +4,12 @@
 import { join } from "node:path";
 import { build } from "esbuild";
 import { expect, test, vi } from "vitest";
-import { Application, maybeKill, type Variables } from "../../../support/application.ts";
+import {
+  Application,
+  type ApplicationProcess,
+  maybeKill,
+  type Variables,
+} from "../../../support/application.ts";
 import { COMMAND } from "../../../support/ensure-built.ts";
 
 const PRODUCTION = { NODE_ENV: "production" };
@@ -131,6 +136,56 @@ test("createCache in production accepts one of two releases that start together,
   expect(outcomes.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
   for (const outcome of outcomes) if (outcome.status === "fulfilled") await outcome.value.end("SIGTERM");
   await releases[outcomes.findIndex(({ status }) => status === "rejected")]!.repl(PRODUCTION);
+});
+
+/** Kills the application's hosts while the process that holds a lock is too busy to start another. */
+async function killHostsBehind(app: Application, holder: ApplicationProcess): Promise<void> {
+  await holder.run('cache.lock("job").then(() => 0)');
+  process.kill(holder.pid, "SIGSTOP");
+  for (const pid of app.hosts()) maybeKill(pid);
+  await vi.waitUntil(() => app.hosts().length === 0);
+}
+
+test.for(["folder", "temp folder"])(
+  "createCache in another %s is refused while a process of the package waits for its next host",
+  async (place, context) => {
+    const app = new Application(context);
+    const release = app.newRelease(context);
+    await killHostsBehind(app, await app.repl(PRODUCTION));
+
+    const second =
+      place === "folder" ? release.repl(PRODUCTION) : app.repl({ ...PRODUCTION, TMPDIR: release.folder });
+
+    await expect(second).rejects.toThrow(DOUBT);
+  },
+);
+
+test("A process gets no second cache when a rival has started while it had no host", async (context) => {
+  const app = new Application(context);
+  const worker = await app.repl();
+  await killHostsBehind(app, worker);
+  await app.newRelease(context).repl(PRODUCTION);
+
+  process.kill(worker.pid, "SIGCONT");
+
+  await vi.waitFor(() => expect(worker.output).toMatch(DOUBT), 20_000);
+  expect(await worker.run('cache.set("key", 1, { timeout: 500 }).catch(() => "failed")')).toBe("failed");
+});
+
+test("A lock is withheld, and its holder joins, when a newcomer has restarted the cache in another place", async (context) => {
+  const app = new Application(context);
+  const staging = await app.repl({ NODE_ENV: "staging" });
+  const holder = await app.repl(PRODUCTION);
+  await staging.end("SIGKILL");
+  await killHostsBehind(app, holder);
+
+  const newcomer = await app.repl(PRODUCTION);
+
+  const lock = 'cache.lock("job", { lease: "1m" }).then(() => "held", (error) => error.message)';
+  expect(await newcomer.run(lock)).toMatch("may still be held");
+  await newcomer.run('cache.set("key", 1)');
+  process.kill(holder.pid, "SIGCONT");
+  await expect.poll(() => holder.run('cache.get("key").catch(() => 0)'), { timeout: 20_000 }).toBe(1);
 });
 
 test("createCache in production lets RINGHOLD_CLUSTER decide between releases, and keeps other packages apart", async (context) => {
