@@ -215,8 +215,8 @@ describe("pageCacheHandler", () => {
   });
 
   /** Writes a build with the pages "/static", "/periodic" and "/tagged", and returns a handler for it. */
-  function handlerOfBuild(client, deploymentId, { _requestHeaders, tag, ...options } = {}) {
-    return new (pageCacheHandler(client, options))({ ...writeBuild(deploymentId, tag), _requestHeaders });
+  function handlerOfBuild(client, deploymentId, { tag, ...options } = {}) {
+    return new (pageCacheHandler(client, options))(writeBuild(deploymentId, tag));
   }
 
   /** Returns the context that Next.js gives the build's handlers. */
@@ -227,18 +227,15 @@ describe("pageCacheHandler", () => {
     mkdirSync(join(folder, "server/pages"), { recursive: true });
     write("BUILD_ID", 1);
     write("required-server-files.json", { config: { deploymentId } });
-    write("prerender-manifest.json", {
-      routes: { "/periodic": { initialRevalidateSeconds: 3600 } },
-      preview: { previewModeId: "token" },
-    });
+    write("prerender-manifest.json", { routes: { "/periodic": { initialRevalidateSeconds: 3600 } } });
     for (const [page, tag] of Object.entries({ static: "_N_T_/static", periodic: "_N_T_/", tagged }))
       for (const type of ["html", "json", "meta"])
         write(`server/pages/${page}.${type}`, { headers: { "x-next-cache-tags": tag } });
     return { serverDistDir: join(folder, "server"), fs: nodeFs };
   }
-  const isStale = ({ cacheControl }) => cacheControl?.revalidate === 1;
-  const staleOf = (handler) =>
-    Promise.all(["/static", "/periodic", "/tagged"].map((key) => handler.get(key, PAGES).then(isStale)));
+  /** Whether each page of the build is a miss. */
+  const missesOf = (handler) =>
+    Promise.all(["/static", "/periodic", "/tagged"].map(async (key) => !(await handler.get(key, PAGES))));
   const PAGES = { kind: "PAGES" };
 
   test("keeps the pages of two deploymentIds apart when their BUILD_ID is the same", async () => {
@@ -248,58 +245,44 @@ describe("pageCacheHandler", () => {
     expect(await handlerOfBuild(cache, "two").get("/other", PAGES)).toBeNull();
   });
 
-  test("serves prerendered pages in an outage, as stale", async () => {
-    expect(await staleOf(handlerOfBuild(closed))).toEqual([true, true, true]);
+  test("misses prerendered pages in an outage, unless static ones are kept", async () => {
+    expect(await missesOf(handlerOfBuild(closed))).toEqual([true, true, true]);
+    expect(await missesOf(handlerOfBuild(closed, "", { keepStaticPages: true }))).toEqual([
+      false,
+      true,
+      true,
+    ]);
   });
 
   test.each([
-    ["as built when the cache is older than the build", -60_000, {}, [false, false, false]],
-    ["as stale, unless static ones are kept", 60_000, { keepStaticPages: true }, [false, true, true]],
-    ["all as stale without keepStaticPages", 60_000, {}, [true, true, true]],
-  ])("serves prerendered pages %s", async (prefix, afterMs, options, expected) => {
+    ["no prerendered page when the cache is older than the build", -60_000, {}, [false, false, false]],
+    [
+      "the pages that are not kept in a younger cache",
+      60_000,
+      { keepStaticPages: true },
+      [false, true, true],
+    ],
+    ["all prerendered pages in a younger cache", 60_000, {}, [true, true, true]],
+  ])("misses %s", async (prefix, afterMs, options, expected) => {
     await cache.set(`${prefix}since`, Date.now() + afterMs);
     await cache.sortedSet(`${prefix}revalidated`).add("start", Date.now() + afterMs);
 
-    expect(await staleOf(handlerOfBuild(cache, undefined, { prefix, ...options }))).toEqual(expected);
+    expect(await missesOf(handlerOfBuild(cache, undefined, { prefix, ...options }))).toEqual(expected);
   });
 
-  test("serves prerendered pages as stale when an older cache has lost its index of revalidations", async () => {
+  test("misses prerendered pages when an older cache has lost its index of revalidations", async () => {
     await cache.set("no-index:since", Date.now() - 60_000);
     const handler = handlerOfBuild(cache, undefined, { prefix: "no-index:", keepStaticPages: true });
     await expect.poll(() => cache.delete("no-index:revalidated")).toBe(true);
     await new Promise((resolve) => setTimeout(resolve, 20));
 
-    expect(await staleOf(handler)).toEqual([false, true, true]);
+    expect(await missesOf(handler)).toEqual([false, true, true]);
   });
 
-  async function handlerOfYoungCache(_requestHeaders) {
-    const view = cache.view(crypto.randomUUID());
+  test("replaces a built page by a 404 when a younger cache has made the server render it", async () => {
+    const view = cache.view("younger:");
     await view.set("next:since", Date.now() + 60_000);
-    return handlerOfBuild(view, undefined, { _requestHeaders });
-  }
-
-  test.each([
-    ["finds nothing", () => null],
-    ["has the status 404", () => ({ ...PAGES, html: "missing", status: 404 })],
-    ["throws", (previous) => previous],
-  ])("keeps a built page for a minute when a rendering that nobody asked for %s", async (_, render) => {
-    const handler = await handlerOfYoungCache({ "x-prerender-revalidate": "not the token" });
-    const { value } = await handler.get("/tagged", PAGES);
-
-    await handler.set("/tagged", render(value), { cacheControl: { revalidate: 3 } });
-
-    expect(await handler.get("/tagged", PAGES)).toMatchObject({ value, cacheControl: undefined });
-    const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 61_000);
-    expect(isStale(await handler.get("/tagged", PAGES).finally(() => clock.mockRestore()))).toBe(true);
-  });
-
-  test.each([
-    ["res.revalidate", { "x-prerender-revalidate": "token" }, []],
-    ["revalidateTag", {}, ["news"]],
-  ])("replaces a built page by a 404 after %s", async (_, headers, tags) => {
-    const handler = await handlerOfYoungCache(headers);
-    await handler.get("/tagged", PAGES);
-    await handler.revalidateTag(tags, { expire: 3600 });
+    const handler = handlerOfBuild(view);
     await handler.get("/tagged", PAGES);
 
     await handler.set("/tagged", null);
@@ -307,8 +290,16 @@ describe("pageCacheHandler", () => {
     expect(await handler.get("/tagged", PAGES)).toMatchObject({ value: null });
   });
 
+  /** Returns a view that has had all records since before the build. */
+  async function olderThanBuild(prefix) {
+    const view = cache.view(prefix);
+    await view.set("next:since", Date.now() - 60_000);
+    await view.sortedSet("next:revalidated").add("start", Date.now() - 60_000);
+    return view;
+  }
+
   test("misses a built page after invalidateTags, even when a later build has the same tag", async () => {
-    const view = cache.view("two-builds:");
+    const view = await olderThanBuild("two-builds:");
     const first = handlerOfBuild(view, "first");
     expect(await first.get("/tagged", PAGES)).not.toBeNull();
 
@@ -323,7 +314,7 @@ describe("pageCacheHandler", () => {
     vi.waitFor(async () => expect(await view.view("next:built:").size()).toBe(1), 10_000);
 
   test("misses a built page after invalidateTags of a tag that Next.js percent-encodes", async () => {
-    const view = cache.view("encoded:");
+    const view = await olderThanBuild("encoded:");
     const handler = handlerOfBuild(view, undefined, { tag: "caf%C3%A9" });
     await registered(view);
 
@@ -337,7 +328,7 @@ describe("pageCacheHandler", () => {
     new Proxy(view, { get: (_, name) => methods[name] ?? view[name]?.bind(view) });
 
   test("serves a tagged page before its build is registered, and misses it after invalidateTags", async () => {
-    const view = cache.view("early:");
+    const view = await olderThanBuild("early:");
     let resume;
     const paused = new Promise((resolve) => {
       resume = resolve;
@@ -354,14 +345,14 @@ describe("pageCacheHandler", () => {
     expect(await handler.get("/tagged", PAGES)).toBeNull();
   });
 
-  test("misses a built page after revalidateTag when the pinned quota is used up", async () => {
-    const set = () => Promise.reject(Object.assign(new Error("full"), { code: "ERR_FULL" }));
-    const handler = handlerOfBuild(overriding(cache.view("full:"), { set }));
-    expect(isStale(await handler.get("/tagged", PAGES))).toBe(true);
+  test("misses a built page whose tags it cannot watch because the pinned quota is used up", async () => {
+    const view = await olderThanBuild("full:");
+    const full = Object.assign(new Error("full"), { code: "ERR_FULL" });
+    const set = (key, value, options) =>
+      options.pinned ? Promise.reject(full) : view.set(key, value, options);
+    const handler = handlerOfBuild(overriding(view, { set }));
 
-    await handler.revalidateTag("news");
-
-    expect(await handler.get("/tagged", PAGES)).toBeNull();
+    expect(await missesOf(handler)).toEqual([false, false, true]);
   });
 
   /** Dates a build's files as a copy would that is made a minute from now. */
@@ -383,7 +374,7 @@ describe("pageCacheHandler", () => {
 
     const handler = new (pageCacheHandler(view))(context);
     expect(await handler.get("/static", PAGES)).toBeNull();
-    expect(isStale(await handler.get("/tagged", PAGES))).toBe(false);
+    expect(await handler.get("/tagged", PAGES)).toMatchObject({ cacheControl: undefined });
   });
 
   test("serves a revalidated page after another build in the same folder, dated by its first worker", async () => {
@@ -419,7 +410,7 @@ describe("pageCacheHandler", () => {
   });
 
   test("misses a revalidated page on a later copy of a build that ran without the handler", async () => {
-    const [view, copy] = [cache.view("unstamped:"), writeBuild()];
+    const [view, copy] = [await olderThanBuild("unstamped:"), writeBuild()];
     const first = handlerOfBuild(view);
     await registered(view);
     await first.revalidateTag("_N_T_/static");
@@ -430,7 +421,7 @@ describe("pageCacheHandler", () => {
   });
 
   test("lets all entries of a build expire, and renews its records while it is served", async () => {
-    const view = cache.view("expiring:");
+    const view = await olderThanBuild("expiring:");
     const [Handler, context] = [pageCacheHandler(view), writeBuild()];
     const handler = new Handler(context);
     await handler.get("/tagged", PAGES);
@@ -465,7 +456,7 @@ describe("pageCacheHandler", () => {
   });
 
   test("misses a prerendered page that another server replaced, after an eviction or in an emptied cache", async () => {
-    const view = cache.view("lost:");
+    const view = await olderThanBuild("lost:");
     const [writer, reader, other] = [1, 2, 3].map(() => handlerOfBuild(view));
     // Next.js notes the writer's `revalidatePath` here.
     tagsManifest.set("_N_T_/static", { expired: Math.floor(performance.timeOrigin + performance.now()) });
