@@ -10,9 +10,6 @@ import { RevalidationIndex } from "./next-revalidation-index.ts";
 /** Longer keys are hashed. Next.js keys can be long, because they contain the cached function's arguments. */
 const KEY_CHARACTERS_MAX = 200;
 
-/** Ringhold's limit on the tags of an entry. The revalidation times of further ones are still checked. */
-const TAGS_MAX = 64;
-
 /** Further rebuilds wait their turn. Each takes three calls, and thousands at once would time out. */
 const REBUILDS_MAX = 50;
 /** A rebuilt record only saves reads of the index, and every path has a tag of its own. */
@@ -148,11 +145,11 @@ export function shortened(key: string): string {
 }
 
 /**
- * Returns the Ringhold tags for these Next.js tags, as far as the limits on size and number allow: first as
- * the application wrote them, and then as Next.js encoded them.
+ * Returns the Ringhold tags for these Next.js tags: as the application wrote them, and as Next.js encoded
+ * them. If they are too many, the write fails, because `invalidateTags` must reach the entry by each.
  */
 export function ownTags(tags: readonly string[]): readonly string[] {
-  return [...new Set([...tags.map(decodedTag), ...tags])].filter(isClusterTag).slice(0, TAGS_MAX);
+  return [...new Set([...tags.map(decodedTag), ...tags])].filter(isClusterTag);
 }
 
 /** Returns the tags that the application chose, and may pass to `invalidateTags`. */

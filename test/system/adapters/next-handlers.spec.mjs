@@ -171,6 +171,16 @@ describe("componentCacheHandler", () => {
     expect(await handler.get("encoded", [])).toBeUndefined();
   });
 
+  test.each([65, 1_024, 1_025])("misses after invalidateTags of the last of %i tags", async (length) => {
+    const tags = Array.from({ length }, (_, index) => `row-${length}-${index}`);
+    await handler.set(`rows-${length}`, Promise.resolve(entryOf("old", tags)));
+    expect(await cache.has(`own-next:use:rows-${length}`)).toBe(length <= 1_024);
+
+    await cache.invalidateTags(tags.at(-1));
+
+    expect(await handler.get(`rows-${length}`, [])).toBeUndefined();
+  });
+
   test("expires the tags that Next.js 15 passes as separate arguments", async () => {
     await handler.set("fifteen", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 1000 }));
 
