@@ -121,6 +121,11 @@ export function checkName(option: string, value: unknown): MemberId {
   throw invalidOption(option, "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
 }
 
+/** Returns the message of anything that was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
 /** Formats a value for a message: short and on one line. Never throws. */
 function show(value: unknown): string {
   if (typeof value === "string") {

@@ -38,6 +38,12 @@ export function parseBytes(text: string): number | undefined {
   return Math.floor(Number(match[1]) * SIZE_UNITS[unit]);
 }
 
+/** Parses a finite number; returns `undefined` for any other text. */
+export function numberIn(text: string): number | undefined {
+  const value = text.trim() === "" ? Number.NaN : Number(text);
+  return Number.isFinite(value) ? value : undefined;
+}
+
 /** Parses a count (`"50m"`, `"1.5k"`, `"1_500"`, `"20,000"`; powers of 1000); `undefined` if invalid. */
 export function parseCount(text: string): number | undefined {
   const [, digits = "", unit = ""] = COUNT.exec(text.trim()) ?? [];
