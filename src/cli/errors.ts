@@ -3,7 +3,8 @@
 // one line on stderr.
 
 import { adviceForCommand } from "../base/connection/connection-error-advice.ts";
-import { CacheError } from "../base/errors.ts";
+import { CacheError, messageOf } from "../base/errors.ts";
+import { defined } from "../base/is-record.ts";
 
 /** Exit codes; scripts rely on them. */
 export const EXIT = { fine: 0, failed: 1, usage: 2, notSafe: 3, unavailable: 4 } as const;
@@ -51,15 +52,11 @@ export function describeError(error: unknown): {
   readonly code?: string;
   readonly applied?: string;
 } {
-  const message = adviceForCommand(error instanceof Error ? error.message : String(error));
+  const message = adviceForCommand(messageOf(error));
   if (!(error instanceof CacheError)) return { message };
   // The SDK keeps a lock's name out of logs. Here the user has typed it.
   const { name } = error.details;
   const named =
     typeof name === "string" ? message.replace(/^The lock/, (start) => `${start} ${name}`) : message;
-  return {
-    message: named,
-    code: error.code,
-    ...(error.applied === undefined ? {} : { applied: error.applied }),
-  };
+  return defined({ message: named, code: error.code, applied: error.applied });
 }

@@ -10,7 +10,7 @@ import {
   parseJoinUrl,
   type UrlProblem,
 } from "../base/connection/cluster-url.ts";
-import { parseBytes, parseCount, parseDurationSetting, remarkOnCount } from "../base/text/units.ts";
+import { numberIn, parseBytes, parseCount, parseDurationSetting, remarkOnCount } from "../base/text/units.ts";
 import { isFlagSet } from "./env-flags.ts";
 import { UsageError } from "./errors.ts";
 import { printNote } from "./output/output.ts";
@@ -39,7 +39,7 @@ export function option<T>(
 ): Option {
   const made = new Option(flags, description);
   if (details.choices !== undefined) made.choices([...details.choices]);
-  if (details.parse !== undefined) made.argParser(details.parse as (text: string) => T);
+  if (details.parse !== undefined) made.argParser(details.parse);
   if (details.fallback !== undefined) made.default(details.fallback, details.fallbackText);
   const name = details.env ?? environmentName(made.long ?? flags);
   // Ignore an empty environment variable: container tools often pass an unset variable as "". Also ignore "0"
@@ -84,12 +84,6 @@ export function coreCount(text: string): number | "all" {
   if (text === "all") return text;
   if (isInteger(text) && Number(text) >= 1 && Number(text) <= CORES_MAX) return Number(text);
   throw new InvalidArgumentError(`It must be an integer from 1 to ${CORES_MAX}, or "all".`);
-}
-
-/** Parses a finite number; returns `undefined` for any other text. */
-export function numberIn(text: string): number | undefined {
-  const value = text.trim() === "" ? Number.NaN : Number(text);
-  return Number.isFinite(value) ? value : undefined;
 }
 
 /** Parses a finite number, and rejects integers that a double would round. */

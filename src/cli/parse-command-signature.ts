@@ -6,6 +6,5 @@ import { Command } from "commander";
 export function namedCommand(usage: string, description: string): Command {
   const [name = "", ...args] = usage.split(" ");
   const command = new Command(name).description(description);
-  for (const argument of args) command.argument(argument);
-  return command;
+  return args.length === 0 ? command : command.arguments(args.join(" "));
 }

@@ -2,8 +2,10 @@
 // many database ids; here they become bigints.
 
 import { randomUUID } from "node:crypto";
+import { messageOf } from "../base/errors.ts";
+import { numberIn } from "../base/text/units.ts";
 import { UsageError } from "./errors.ts";
-import { isInteger, numberIn } from "./options.ts";
+import { isInteger } from "./options.ts";
 import { printNote } from "./output/output.ts";
 
 /** Parses a number; large integers become bigints. @throws {UsageError} if the text is not a number */
@@ -11,7 +13,7 @@ export function parseNumber(text: string): number | bigint {
   const value = numberIn(text);
   if (value === undefined)
     throw new UsageError(`VALUE is not a number: ${JSON.stringify(text.slice(0, 40))}`);
-  if (isInteger(text)) return exactInteger(text.trim());
+  if (isInteger(text)) return isLarge(text) ? BigInt(text) : value;
   if (digitsOf(text) !== digitsOf(String(value)))
     printNote(`VALUE was rounded to ${value}: --as text keeps every digit`);
   return value;
@@ -49,9 +51,7 @@ function parsedJson(text: string, subject: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new UsageError(
-      `${subject} is not valid JSON: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    throw new UsageError(`${subject} is not valid JSON: ${messageOf(error)}`);
   }
 }
 
@@ -74,11 +74,6 @@ function closingQuote(json: string, opening: number): number {
 
 function isLarge(token: string): boolean {
   return isInteger(token) && !Number.isSafeInteger(Number(token));
-}
-
-function exactInteger(text: string): number | bigint {
-  const value = Number(text);
-  return Number.isSafeInteger(value) ? value : BigInt(text.replace(/^\+/, ""));
 }
 
 /** Returns the significant digits: no sign, point, exponent, or leading and trailing zeros. */

@@ -7,7 +7,7 @@ import { countOf } from "../../base/text/text-table.ts";
 import type { ClientDriver } from "../../client/driver/client-driver.ts";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
-import { inOrder } from "../import-export/concurrent-map.ts";
+import { CALL_MS_MAX, inOrder } from "../import-export/concurrent-map.ts";
 import { isLockEntry } from "../import-export/detect-lock-entries.ts";
 import { writeExport } from "../import-export/export-target.ts";
 import type { LineEntry } from "../import-export/jsonl-format.ts";
@@ -16,8 +16,6 @@ import { printMessage, printNote } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { clientCommand } from "./client-command.ts";
 
-/** Timeout for each exported entry. It is long because a read may queue behind reads of large values. */
-const READ_MS_MAX = 30_000;
 /** Lines are buffered until they reach this many characters. */
 const BATCH_LENGTH = 64 * 1024;
 /**
@@ -77,7 +75,7 @@ async function* exportedLines(
   if (!redis.mayListDatabases) printNote("only database 0 is exported: the user may not read all keys");
   const read = async (key: string): Promise<LineEntry | undefined> => {
     if (isReservedKey(key)) return redis.read(key);
-    const found = await cache.getEntry(key, { timeout: READ_MS_MAX });
+    const found = await cache.getEntry(key, { timeout: CALL_MS_MAX });
     return found === undefined ? undefined : { key, ...found };
   };
   let recentBytes = FIRST_ENTRY_BYTES;

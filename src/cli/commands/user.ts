@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import { Command, Option } from "commander";
 import { COMMAND_CLASSES, type CommandClass } from "../../base/connection/acl-grants.ts";
+import { messageOf } from "../../base/errors.ts";
 import { SECRET_BYTES_MIN } from "../../base/text/redact.ts";
 import { readText } from "../../io/os/text-file.ts";
 import { newSecret, secretLines, secretsInVariable } from "../../server/security/secret.ts";
@@ -166,7 +167,7 @@ function write(file: string, users: readonly Entry[]): void {
   try {
     parseUsers(text);
   } catch (error) {
-    throw new UsageError(error instanceof Error ? error.message : "the user cannot be written");
+    throw new UsageError(messageOf(error));
   }
   replaceFile(file, text);
 }

@@ -12,13 +12,13 @@ import { OUTLINE } from "../../core/collections/selection.ts";
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { freshUntil } from "../../core/shared/entry-metadata.ts";
 import { VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
+import { CALL_MS_MAX } from "./concurrent-map.ts";
 
 /** Applying a piece takes a node some milliseconds. Each member counts as `MEMBER_BYTES_MIN` at least. */
 const PIECE_BYTES = 256 * 1024;
 const MEMBER_BYTES_MIN = 32;
 /** A piece is sent again if another write has changed the collection's version. */
 const TRIES_MAX = 20;
-const CALL_MS_MAX = 30_000;
 
 export interface PiecePorts {
   readonly driver: ClientDriver;
@@ -73,6 +73,6 @@ async function write(change: Change, { driver, key }: PiecePorts): Promise<boole
   return reply.kind === "written" && reply.outcome !== false;
 }
 
-function limitsOf(driver: ClientDriver): Parameters<ClientDriver["call"]>[1] {
+export function limitsOf(driver: ClientDriver): Parameters<ClientDriver["call"]>[1] {
   return { deadlineMs: driver.nowMs() + CALL_MS_MAX, signal: undefined };
 }

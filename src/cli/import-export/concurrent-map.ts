@@ -1,6 +1,8 @@
 // Runs calls concurrently in a sliding window, and yields their results in input order. The order tells an
 // import exactly which lines are done, and lets an export use a single writer.
 
+/** Timeout for reading or writing one entry. It is long because the call may queue behind large values. */
+export const CALL_MS_MAX = 30_000;
 /** Limit on calls that are in flight or not yet yielded. At the limit, no further input is read. */
 const CALLS_MAX = 256;
 /** Limit on the total memory of the calls in flight. A single call that is larger than this runs alone. */

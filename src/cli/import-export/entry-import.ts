@@ -1,19 +1,17 @@
 // Imports JSON Lines into a cluster. An invalid line is reported and skipped. If the cluster fails, the
 // import stops; every line before the failed one has been processed.
 
+import { PerKeyWaitQueues } from "../../client/calls/per-key-wait-queues.ts";
 import type { ClientDriver } from "../../client/driver/client-driver.ts";
 import type { Cache } from "../../index.ts";
 import { wallMs } from "../../io/time/clock.ts";
 import { storeInPieces } from "./collection-pieces.ts";
-import { inOrder } from "./concurrent-map.ts";
+import { CALL_MS_MAX, inOrder } from "./concurrent-map.ts";
 import { isLockEntry } from "./detect-lock-entries.ts";
 import type { ExpiryOptions } from "./entry-expiry.ts";
 import { type LineEntry, parseLine } from "./jsonl-format.ts";
 import { type TextLine, textLines } from "./line-splitter.ts";
 import type { RedisEntries } from "./redis-only-entries.ts";
-
-/** Timeout for each imported entry. It is long because a write may queue behind writes of large values. */
-const WRITE_MS_MAX = 30_000;
 
 export interface ImportPlan extends Pick<ExpiryOptions, "ttlUnit" | "timeZone"> {
   /** Number of lines to skip at the start. */
@@ -44,7 +42,12 @@ export function importEntries(
   chunks: AsyncIterable<Buffer>,
   { skip, ttlUnit, timeZone }: ImportPlan,
 ): AsyncGenerator<LineOutcome> {
-  const store = inOrderOfKey((entry) => storeEntry(target, entry));
+  const queues = new PerKeyWaitQueues();
+  // Writes of one key take turns, because concurrent writes may apply in any order.
+  const store = (entry: LineEntry): Promise<LineOutcome["kind"]> => {
+    const { turn, leave } = queues.join([entry.key]);
+    return turn.then(() => storeEntry(target, entry)).finally(leave);
+  };
   const call = async (line: TextLine): Promise<LineOutcome> => {
     const { number } = line;
     if (number <= skip || ("text" in line && line.text.trim() === ""))
@@ -62,23 +65,6 @@ export function importEntries(
   return inOrder(textLines(chunks), { call, bytesOf: (line) => ("text" in line ? line.text.length : 0) });
 }
 
-type Store = (entry: LineEntry) => Promise<LineOutcome["kind"]>;
-
-/** Wraps `store` to serialize writes to the same key, because concurrent writes may apply in any order. */
-function inOrderOfKey(store: Store): Store {
-  const latest = new Map<string, Promise<unknown>>();
-  return async (entry) => {
-    const start = (): ReturnType<Store> => store(entry);
-    const stored = latest.get(entry.key)?.then(start, start) ?? start();
-    latest.set(entry.key, stored);
-    try {
-      return await stored;
-    } finally {
-      if (latest.get(entry.key) === stored) latest.delete(entry.key);
-    }
-  };
-}
-
 async function storeEntry(
   { cache, driver, redis }: ImportTarget,
   entry: LineEntry,
@@ -92,7 +78,7 @@ async function storeEntry(
     return "stored";
   }
   const options: Parameters<Cache["set"]>[2] = {
-    timeout: WRITE_MS_MAX,
+    timeout: CALL_MS_MAX,
     // As a number, a TTL of some decades could be refused as a timestamp.
     ...(ttl === undefined ? {} : { ttl: `${ttl}ms` }),
     ...(tags === undefined ? {} : { tags }),

@@ -4,11 +4,11 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { nodesCpuMicros } from "../../benchmarks/load/cpu-time.ts";
 import { type ClientTask, fillKeys, measurePhases } from "../../benchmarks/load/fleet.ts";
 import { describeFailures } from "../../benchmarks/load/measurement.ts";
 import { sleep } from "../../io/time/real-timers.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
-import { httpGet } from "../../local/node-http.ts";
 import type { CallCosts } from "./capacity.ts";
 
 /** Few callers make batches as small as an application's. A fixed rate would overload a slow machine. */
@@ -60,22 +60,11 @@ async function costOf(cluster: LocalCluster, task: ClientTask, signal: AbortSign
   const { measured } = await measurePhases(
     task,
     { warmup: () => sleep(LOAD.warmupMs, signal), measured: () => sleep(LOAD.measureMs, signal) },
-    async () => 1e6 * (await processorSeconds(cluster)),
+    () => nodesCpuMicros(cluster.nodes()),
   );
   signal.throwIfAborted();
   if (measured.operationsPerSecond > 0) return measured.serverCpuMicros;
   throw new Error(
     `This machine is too busy to measure anything (${describeFailures(measured.failures) || "no answer"}): try again later`,
   );
-}
-
-/** Returns the total CPU time of all nodes since they started. */
-async function processorSeconds(cluster: LocalCluster): Promise<number> {
-  const pages = await Promise.all(
-    cluster
-      .nodes()
-      .map(({ address }) => httpGet(address, "/metrics", { ...cluster.http(), timeoutMs: 5_000 })),
-  );
-  const seconds = pages.map(({ body }) => Number(/^process_cpu_seconds_total (\S+)$/m.exec(body)?.[1]));
-  return seconds.reduce((sum, each) => sum + each, 0);
 }

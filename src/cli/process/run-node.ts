@@ -5,6 +5,7 @@
 // SIGINT and stops all nodes. A supervised node ignores repeated signals, because a terminal or a service
 // manager may signal it in addition to its supervisor.
 
+import { messageOf } from "../../base/errors.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import { identifyProcessAsync, processStateAsync } from "../../io/os/os-process.ts";
 import { readNow } from "../../io/time/clock.ts";
@@ -42,9 +43,7 @@ export async function runNode(flags: NodeFlags): Promise<void> {
   const stop = (): boolean => {
     if (isStopping) return false;
     isStopping = true;
-    server
-      .stop()
-      .catch((error: unknown) => printMessage(error instanceof Error ? error.message : String(error)));
+    server.stop().catch((error: unknown) => printMessage(messageOf(error)));
     return true;
   };
   onStopRequest(stop);
