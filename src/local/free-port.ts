@@ -1,6 +1,7 @@
 // Finds free TCP ports on the loopback interface. Another process can take a port before it is used; the node
 // then fails to listen and reports it.
 
+import { once } from "node:events";
 import { createServer, type Server } from "node:net";
 
 const PORT_MIN = 10_000;
@@ -51,8 +52,9 @@ export async function findFreePorts(count: number, besides: readonly number[] = 
 /** Returns a server that listens on the port, or `undefined` if the port cannot be bound. */
 function tryListen(port: number): Promise<Server | undefined> {
   const server = createServer();
-  return new Promise<Server>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen({ port, host: "127.0.0.1", exclusive: true }, () => resolve(server));
-  }).catch(() => undefined);
+  server.listen({ port, host: "127.0.0.1", exclusive: true });
+  return once(server, "listening").then(
+    () => server,
+    () => undefined,
+  );
 }

@@ -126,10 +126,6 @@ export class LocalCluster {
     return this.#record.http();
   }
 
-  secrets(): readonly string[] | undefined {
-    return this.#record.secrets();
-  }
-
   logFile(name: string): string {
     return this.#record.directory.logFile(name);
   }
