@@ -22,7 +22,6 @@ import { lineOfDropped } from "./dashboard/event-log.ts";
 import { InProcessReads } from "./in-process-reads.ts";
 import { ClientLinks } from "./links/client-links.ts";
 import { ClientRouter } from "./links/client-router.ts";
-import { lookUp } from "./links/dns.ts";
 import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
 import { type AnswerPage, servePageLink } from "./links/page-link.ts";
 import { PeerLinks } from "./links/peer-links.ts";
@@ -364,7 +363,7 @@ export class NodeComponents {
   #newSeedDiscovery({ address, hosting }: ShellSetup): SeedDiscovery {
     return new SeedDiscovery({
       ownAddress: address,
-      lookUp: hosting.lookUp ?? lookUp,
+      lookUp: hosting.lookUp,
       hasCluster: () => this.core.clusterId !== "",
       liveMembers: () => liveMembers(this.core.clusterId, this.status()),
       meet: (at, ip) =>

@@ -13,7 +13,6 @@ import {
 } from "../base/connection/address.ts";
 import { parseJoinUrl } from "../base/connection/cluster-url.ts";
 import { checkBoolean, checkInteger, checkOneOf, invalidOption, optionError } from "../base/errors.ts";
-import type { MemberId } from "../base/ids.ts";
 import { isRecord } from "../base/is-record.ts";
 import { NODE_OPTIONS } from "../base/node-option-table.ts";
 import { nearestName } from "../base/text/did-you-mean.ts";
@@ -35,7 +34,6 @@ import type { SegmentStoreOptions } from "../core/store/segment-store-options.ts
 import { EVICTION_POLICIES, type EvictionPolicy } from "../core/store/store.ts";
 import { isPem } from "../io/security/pem.ts";
 import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";
-import type { CredentialOptions } from "./security/credentials.ts";
 import { resolveSecret } from "./security/secret.ts";
 import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.ts";
 
@@ -206,49 +204,7 @@ export interface NodeOptions {
 }
 
 /** {@link NodeOptions} with all defaults applied and all strings parsed. */
-export interface ResolvedNodeOptions extends CredentialOptions {
-  readonly name: MemberId;
-  readonly listen: Address;
-  /** `undefined` to advertise the listen address. Port 0 stands for the bound port. */
-  readonly advertise: Address | undefined;
-  /** The seeds, as `host:port`. Empty for a node that bootstraps a cluster. */
-  readonly seeds: readonly string[];
-  readonly isFounder: boolean;
-  /** Whether the node founds a cluster only because it has no seeds. */
-  readonly isFounderByDefault: boolean;
-  readonly zone: string;
-  readonly weight: number;
-  readonly memoryBytes: number;
-  readonly replicas: number;
-  readonly write: WriteMode;
-  readonly read: ReadMode;
-  readonly cluster: string;
-  /** The Redis server's listen address; `undefined` when it is disabled. */
-  readonly redis: Address | undefined;
-  readonly redisCluster: boolean;
-  readonly redisRedirects: boolean;
-  readonly redisUnordered: boolean;
-  readonly eviction: EvictionPolicy;
-  readonly valueBytesMax: number;
-  /** The snapshot folder; `undefined` when persistence is off. */
-  readonly data: string | undefined;
-  /** The snapshot interval; 0 writes a snapshot only when the node stops. */
-  readonly snapshotEveryMs: number;
-  readonly leaveOnStop: boolean;
-  readonly stopTimeoutMs: number;
-  readonly recover: RecoverMode;
-  readonly probationMs: number;
-  /** How long to wait for the node to become ready; 0 waits forever. */
-  readonly readyTimeoutMs: number;
-  readonly connectionsMax: number;
-  readonly connectionsPerAddressMax: number;
-  /** The level of the built-in logger. Ignored when `logger` is given. */
-  readonly logLevel: LogLevel;
-  readonly logger: NodeLogger | undefined;
-  readonly onEvent: ((event: NodeEvent) => void) | undefined;
-  readonly membership: MembershipOptions;
-  readonly replication: ReplicationOptions;
-}
+export type ResolvedNodeOptions = ReturnType<typeof resolveNodeOptions>;
 
 /**
  * Applies the defaults and validates the options. Does not change its argument; returns a frozen object.
@@ -259,7 +215,7 @@ export interface ResolvedNodeOptions extends CredentialOptions {
 export function resolveNodeOptions(
   input: NodeOptions,
   defaultName: (listen: Address, advertise: Address | undefined) => string = () => "unnamed",
-): ResolvedNodeOptions {
+) {
   if (!isRecord(input as unknown)) throw invalidOption("options", "an object", input);
   checkNames("", input, Object.keys(NODE_OPTIONS satisfies Record<keyof NodeOptions, object>));
   const text = (name: "name" | "zone" | "cluster", fallback: string): string =>
@@ -291,12 +247,15 @@ export function resolveNodeOptions(
     membership: membershipPart(input),
     replication: part("replication", input.replication, REPLICATION_DEFAULTS),
   });
-  const options: ResolvedNodeOptions = {
+  const options = {
     name: core.id,
     listen,
+    /** `undefined` to advertise the listen address. Port 0 stands for the bound port. */
     advertise,
+    /** The seeds, as `host:port`. Empty for a node that bootstraps a cluster. */
     seeds: Object.freeze(bootstrap ? [] : seeds),
     isFounder: bootstrap,
+    /** Whether the node founds a cluster only because it has no seeds. */
     isFounderByDefault: bootstrap && input.bootstrap === undefined,
     zone: core.zone,
     weight: core.weight,

@@ -42,7 +42,7 @@ export interface SeedDiscoveryPorts {
   meet(at: string, ip: string): Promise<NodeIdentity | undefined>;
   feed(input: Input): void;
   /** Resolves a DNS name to all its addresses. @default the system's resolver */
-  readonly lookUp?: (host: string) => Promise<readonly string[]>;
+  readonly lookUp?: ((host: string) => Promise<readonly string[]>) | undefined;
 }
 
 /** The outcome of dialling one IP address of a seed; `who` is `undefined` for this node itself. */
@@ -67,7 +67,6 @@ interface SeedResult extends DiscoveryResult {
 /** Resolves and dials seed addresses, and remembers why each failed. */
 export class SeedDiscovery {
   readonly #ports: SeedDiscoveryPorts;
-  readonly #lookUp: (host: string) => Promise<readonly string[]>;
   readonly #waiting: (() => void)[] = [];
   readonly #answers = new Map<string, SeedAnswers>();
   #dialsInFlight = 0;
@@ -75,7 +74,6 @@ export class SeedDiscovery {
 
   constructor(ports: SeedDiscoveryPorts) {
     this.#ports = ports;
-    this.#lookUp = ports.lookUp ?? lookUp;
   }
 
   /** For each seed address except this node's own, why the last attempt to join through it failed. */
@@ -152,7 +150,9 @@ export class SeedDiscovery {
     const address = parseAddress(at);
     if (address === undefined || at === this.#ports.ownAddress) return [{ ip: "", who: undefined }];
     const { host, port } = address;
-    const ips = isIpAddress(host) ? [host] : this.#combine(at, await this.#lookUp(host), look);
+    const ips = isIpAddress(host)
+      ? [host]
+      : this.#combine(at, await (this.#ports.lookUp ?? lookUp)(host), look);
     if (this.#isOwnName(address, ips)) return [{ ip: "", who: undefined }];
     return Promise.all(
       ips.map((ip) => {

@@ -11,23 +11,20 @@ import { FakeLink } from "../fakes.ts";
 vi.mock("../../../../src/io/time/real-timers.ts", () => import("../../../support/global-timers.ts"));
 
 /** Builds a send queue whose connection attempts the test settles. Jitter is fixed at its maximum. */
-function setUp(limits = CHANNEL_LIMITS) {
+function setUp() {
   const dials: { address: string; succeed(): void; fail(error: Error): void }[] = [];
   let dropped = 0;
-  const channel = new PeerSendQueue(
-    {
-      dial: (address) =>
-        new Promise<void>((succeed, fail) => {
-          dials.push({ address, succeed, fail });
-        }),
-      nowMs: () => performance.now(),
-      random: () => 1,
-      onDropped: (count) => {
-        dropped += count;
-      },
+  const channel = new PeerSendQueue({
+    dial: (address) =>
+      new Promise<void>((succeed, fail) => {
+        dials.push({ address, succeed, fail });
+      }),
+    nowMs: () => performance.now(),
+    random: () => 1,
+    onDropped: (count) => {
+      dropped += count;
     },
-    limits,
-  );
+  });
   return { channel, dials, droppedCount: () => dropped };
 }
 
