@@ -8,6 +8,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { count, flag, listOf, readFlags } from "../src/benchmarks/flags.ts";
+import { nodesCpuMicros } from "../src/benchmarks/load/cpu-time.ts";
 import { startCluster } from "../src/testing/index.ts";
 import { median } from "./lib/median.ts";
 
@@ -41,14 +42,7 @@ const MISSING: Readonly<Record<string, Way>> = {
   getOrSetMany,
 };
 
-async function nodesMicros(): Promise<number> {
-  let seconds = 0;
-  for (const { address } of cache.topology().members) {
-    const metrics = await (await fetch(`http://${address}/metrics`)).text();
-    seconds += Number(/^process_cpu_seconds_total\S* (\S+)/m.exec(metrics)?.[1]);
-  }
-  return seconds * 1e6;
-}
+const nodesMicros = (): Promise<number> => nodesCpuMicros(cache.topology().members);
 
 /** Returns the time until the calls resolve, and the processor times of the client and the nodes. */
 async function measure(way: Way, lists: readonly string[][]): Promise<readonly number[]> {

@@ -21,8 +21,8 @@ import { packageFolder, packageVersion } from "../src/local/package-folder.ts";
 import { requireLibraries } from "./report/express/application.ts";
 import { renderMarkdown, withBlock, withSummary } from "./report/markdown.ts";
 import { FULL, TRIAL } from "./report/method.ts";
-import { TABLE_NAMES, type Table, type TableName } from "./report/table.ts";
-import { measureInProcess } from "./report/table-process.ts";
+import type { Table } from "./report/table.ts";
+import { measureInProcess, TABLE_NAMES, type TableName } from "./report/table-process.ts";
 
 const FLAGS = {
   only: flag("the tables to measure", listOf(oneOf(TABLE_NAMES)), TABLE_NAMES.join()),

@@ -22,6 +22,7 @@ import {
   movedShare,
 } from "../src/core/ring/ring-diff.ts";
 import { loadHashes } from "../src/io/hashes.ts";
+import { printPercentiles } from "./lib/print-percentiles.ts";
 
 const SEED = 1;
 const BATCH = 10_000;
@@ -43,23 +44,18 @@ const members = (count: number): RingMember[] =>
   Array.from({ length: count }, (_, index) => ({ id: `node-${index + 1}` as MemberId, weight: 1, zone: "" }));
 const buildRing = (count: number): Ring => Ring.build(members(count), ringParameters(REPLICAS), hashes);
 
-interface TokenRing {
-  /** The tokens of all members, in ascending order. */
-  readonly tokens: Float64Array;
-}
-
 /** Builds the baseline ring. Each number packs a token and its member, so one numeric sort orders both. */
-function buildTokenRing(count: number): TokenRing {
+function buildTokenRing(count: number): Float64Array {
   const tokens = new Float64Array(count * TOKENS_PER_MEMBER);
   members(count).forEach(({ id }, member) => {
     for (let token = 0; token < TOKENS_PER_MEMBER; token++) {
       tokens[member * TOKENS_PER_MEMBER + token] = mix32(hashes.hash32(id, token)) * 1024 + member;
     }
   });
-  return { tokens: tokens.sort() };
+  return tokens.sort();
 }
 
-function tokenOwner({ tokens }: TokenRing, point: number): number {
+function tokenOwner(tokens: Float64Array, point: number): number {
   let low = 0;
   let high = tokens.length;
   while (low < high) {
@@ -87,7 +83,7 @@ for (const count of SIZES) {
     checksum = (checksum + buildRing(count).preferenceList(0 as Slot).length) % 1_000_000_007;
   });
   build.add(`build token ring, ${count} members`, () => {
-    checksum = (checksum + buildTokenRing(count).tokens.length) % 1_000_000_007;
+    checksum = (checksum + buildTokenRing(count).length) % 1_000_000_007;
   });
   lookup.add(
     `preferenceList, ${count} members`,
@@ -106,16 +102,6 @@ lookup.add(
 await build.run();
 await lookup.run();
 
-function report(bench: Bench, unit: string, scale: number, digits: number): void {
-  for (const { name, result } of bench.tasks) {
-    if (!("latency" in result)) throw new Error(`Cannot report ${name}: it did not complete`);
-    const show = (ms: number) => (ms * scale).toFixed(digits).padStart(7);
-    console.log(
-      `${name.padEnd(30)} p50 ${show(result.latency.p50)} ${unit}   p99 ${show(result.latency.p99)} ${unit}`,
-    );
-  }
-}
-
 function reportBalance(count: number): void {
   const [before, after] = [buildRing(count), buildRing(count + 1)];
   const peak = (countOf: (id: MemberId) => number, copies: number): string =>
@@ -133,7 +119,7 @@ console.log(describeEnvironment());
 console.log(
   `seed ${SEED}; ${SLOT_COUNT} slots, ${REPLICAS} replicas, ${TOKENS_PER_MEMBER} tokens in the baseline`,
 );
-report(build, "ms", 1, 2);
-report(lookup, "ns/call", 1e6 / BATCH, 1);
+printPercentiles(build, { unit: "ms", perMs: 1, digits: 2 });
+printPercentiles(lookup, { unit: "ns/call", perMs: 1e6 / BATCH, digits: 1 });
 for (const count of [3, 5, 10, 20, 50]) reportBalance(count);
 console.log(`checksum ${checksum}`);

@@ -16,6 +16,7 @@ import type { Entry } from "../src/core/messages/values.ts";
 import { SegmentStore } from "../src/core/store/segment-store.ts";
 import type { Store } from "../src/core/store/store.ts";
 import { loadHashes } from "../src/io/hashes.ts";
+import { printPercentiles } from "./lib/print-percentiles.ts";
 
 const SEED = 1;
 const HELD = 100_000;
@@ -55,6 +56,8 @@ function someValue(index: number): Uint8Array {
   return frame.subarray(start, start + VALUE_SIZE);
 }
 
+const copyOfValue = (index: number): Uint8Array => new Uint8Array(someValue(index));
+
 function someEntry(key: string, index: number, expiresAt: number): Entry {
   version++;
   return {
@@ -70,12 +73,9 @@ function someEntry(key: string, index: number, expiresAt: number): Entry {
   };
 }
 
-type MakeStore = () => Store;
-/** Creates a store with room for `HELD` entries, plus a few percent to spare. */
-const makeSegments: MakeStore = () => new SegmentStore({ bytesMax: HELD * 190 }, hashes);
-
-function fullStore(make: MakeStore, expiresAt = 0): Store {
-  const store = make();
+/** Returns a store with room for `HELD` entries, plus a few percent to spare. */
+function fullStore(expiresAt = 0): Store {
+  const store = new SegmentStore({ bytesMax: HELD * 190 }, hashes);
   for (const [index, { key, slot }] of held.entries()) {
     store.merge(slot, someEntry(key, index, expiresAt === 0 ? 0 : expiresAt + index), WALL_MS);
   }
@@ -83,7 +83,7 @@ function fullStore(make: MakeStore, expiresAt = 0): Store {
 }
 
 function fullMap(): Map<string, Uint8Array> {
-  return new Map(held.map(({ key }, index) => [key, new Uint8Array(someValue(index))]));
+  return new Map(held.map(({ key }, index) => [key, copyOfValue(index)]));
 }
 
 function fullCache(): LRUCache<string, Uint8Array> {
@@ -91,48 +91,43 @@ function fullCache(): LRUCache<string, Uint8Array> {
     maxSize: HELD * CHARGE,
     sizeCalculation: () => CHARGE,
   });
-  for (const [index, { key }] of held.entries()) cache.set(key, new Uint8Array(someValue(index)));
+  for (const [index, { key }] of held.entries()) cache.set(key, copyOfValue(index));
   return cache;
 }
 
-/** Returns a task that makes `BATCH` calls. Each run continues through `keys` where the last one stopped. */
-function batch(keys: readonly Placed[], call: (placed: Placed, index: number) => number): () => void {
+const bench = new Bench({ time: 1_000, warmupTime: 300 });
+
+/** Adds a task that makes `BATCH` calls. Each run continues through `keys` where the last one stopped. */
+function addTask(
+  name: string,
+  keys: readonly Placed[],
+  call: (placed: Placed, index: number) => number,
+): void {
   let position = 0;
-  return () => {
+  bench.add(name, () => {
     for (let count = 0; count < BATCH; count++) {
       const index = keys.length === HELD ? order[position]! : position;
       checksum = (checksum + call(keys[index]!, index)) % 1_000_000_007;
       position = (position + 1) % keys.length;
     }
-  };
+  });
 }
 
-function storeTasks(bench: Bench, name: string, make: MakeStore): void {
-  const read = fullStore(make);
-  bench.add(
-    `${name} get hit`,
-    batch(held, ({ slot, key }) => read.get(slot, key, WALL_MS)!.value!.length),
+function addStoreTasks(): void {
+  const read = fullStore();
+  addTask("segments get hit", held, ({ slot, key }) => read.get(slot, key, WALL_MS)!.value!.length);
+  addTask("segments get miss", absent, ({ slot, key }) => Number(read.get(slot, key, WALL_MS) === undefined));
+  const written = fullStore();
+  addTask("segments merge overwrite", held, ({ slot, key }, index) =>
+    stored(written, slot, someEntry(key, index, 0)),
   );
-  bench.add(
-    `${name} get miss`,
-    batch(absent, ({ slot, key }) => (read.get(slot, key, WALL_MS) === undefined ? 1 : 0)),
+  const expiring = fullStore(WALL_MS + 3_600_000);
+  addTask("segments merge overwrite, ttl", held, ({ slot, key }, index) =>
+    stored(expiring, slot, someEntry(key, index, WALL_MS + 3_600_000 + (version % 1_000_000))),
   );
-  const written = fullStore(make);
-  bench.add(
-    `${name} merge overwrite`,
-    batch(held, ({ slot, key }, index) => stored(written, slot, someEntry(key, index, 0))),
-  );
-  const expiring = fullStore(make, WALL_MS + 3_600_000);
-  bench.add(
-    `${name} merge overwrite, ttl`,
-    batch(held, ({ slot, key }, index) =>
-      stored(expiring, slot, someEntry(key, index, WALL_MS + 3_600_000 + (version % 1_000_000))),
-    ),
-  );
-  const growing = fullStore(make);
-  bench.add(
-    `${name} merge new, evicting`,
-    batch(fresh, ({ slot, key }, index) => stored(growing, slot, someEntry(key, index, 0))),
+  const growing = fullStore();
+  addTask("segments merge new, evicting", fresh, ({ slot, key }, index) =>
+    stored(growing, slot, someEntry(key, index, 0)),
   );
 }
 
@@ -140,48 +135,28 @@ function stored(store: Store, slot: Slot, entry: Entry): number {
   return store.merge(slot, entry, WALL_MS).status === "stored" ? 1 : 0;
 }
 
-function baselineTasks(bench: Bench): void {
+function addBaselineTasks(): void {
   const read = fullCache();
-  bench.add(
-    "lru-cache get hit",
-    batch(held, ({ key }) => read.get(key)!.length),
-  );
-  bench.add(
-    "lru-cache get miss",
-    batch(absent, ({ key }) => (read.get(key) === undefined ? 1 : 0)),
-  );
+  addTask("lru-cache get hit", held, ({ key }) => read.get(key)!.length);
+  addTask("lru-cache get miss", absent, ({ key }) => Number(read.get(key) === undefined));
   const written = fullCache();
-  bench.add(
-    "lru-cache set overwrite",
-    batch(held, ({ key }, index) => written.set(key, new Uint8Array(someValue(index))).size),
-  );
+  addTask("lru-cache set overwrite", held, ({ key }, index) => written.set(key, copyOfValue(index)).size);
   const map = fullMap();
-  bench.add(
-    "map get hit",
-    batch(held, ({ key }) => map.get(key)!.length),
-  );
-  bench.add(
-    "map set overwrite",
-    batch(held, ({ key }, index) => map.set(key, new Uint8Array(someValue(index))).size),
-  );
+  addTask("map get hit", held, ({ key }) => map.get(key)!.length);
+  addTask("map set overwrite", held, ({ key }, index) => map.set(key, copyOfValue(index)).size);
   const growing = fullCache();
-  bench.add(
+  addTask(
     "lru-cache set new, evicting",
-    batch(fresh, ({ key }, index) => growing.set(key, new Uint8Array(someValue(index))).size),
+    fresh,
+    ({ key }, index) => growing.set(key, copyOfValue(index)).size,
   );
 }
 
-const bench = new Bench({ time: 1_000, warmupTime: 300 });
-storeTasks(bench, "segments", makeSegments);
-baselineTasks(bench);
+addStoreTasks();
+addBaselineTasks();
 await bench.run();
 
 console.log(describeEnvironment());
 console.log(`seed ${SEED}; ${HELD} entries, keys of ${KEY_LENGTH}, values of ${VALUE_SIZE} bytes`);
-for (const { name, result } of bench.tasks) {
-  if (!("latency" in result)) throw new Error(`Cannot report ${name}: it did not complete`);
-  const nanos = (ms: number) => `${Math.round((ms * 1e6) / BATCH)}`.padStart(6);
-  const { p50, p99 } = result.latency;
-  console.log(`${name.padEnd(32)} p50 ${nanos(p50)} ns/call   p99 ${nanos(p99)} ns/call`);
-}
+printPercentiles(bench, { unit: "ns/call", perMs: 1e6 / BATCH, digits: 0 });
 console.log(`checksum ${checksum}`);

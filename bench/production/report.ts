@@ -1,6 +1,6 @@
 // Formats the results of the production workloads, with a row for every run.
 
-import { type Column, formatCount, renderTable } from "../../src/base/text/text-table.ts";
+import { columnsOf, formatCount, renderTable } from "../../src/base/text/text-table.ts";
 import { describeFailures, type Measurement } from "../../src/benchmarks/load/measurement.ts";
 import { PHASES, type Phases } from "./run-workload.ts";
 
@@ -15,11 +15,6 @@ export interface Result {
 }
 
 const FIGURES = ["calls/s", "answered/s", "failed", "p99 ms", "servers µs", "clients µs", "plan µs"];
-const COLUMNS: readonly Column[] = [
-  { title: "workload" },
-  { title: "side" },
-  ...FIGURES.map((title): Column => ({ title, align: "right" })),
-];
 
 /** Returns the lines of the table, its legend and a total for each side. */
 export function report(results: readonly Result[]): string[] {
@@ -29,7 +24,7 @@ export function report(results: readonly Result[]): string[] {
     return `${side}: ${clean.length} of ${runs.length} runs without a failed call`;
   });
   return [
-    ...renderTable(COLUMNS, results.map(rowOf)),
+    ...renderTable(columnsOf(["workload", "side"], FIGURES), results.map(rowOf)),
     "",
     `Three figures are for ${PHASES.join(" / ")}, one is for steady. µs are CPU time per answered call.`,
     "Ringhold loses a node in the kill. Valkey loses a replica, which no client uses.",

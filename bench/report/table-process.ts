@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { serveParent, startChild } from "../../src/benchmarks/child.ts";
 import { sendSignal } from "../../src/io/os/os-process.ts";
 import type { Method } from "./method.ts";
-import type { Table, TableName } from "./table.ts";
+import type { Table } from "./table.ts";
 
 const FILE = fileURLToPath(import.meta.url);
 /** A table that prints nothing for this long is killed. Each run prints a line, within about a minute. */
@@ -13,7 +13,7 @@ const SILENCE_MS_MAX = 300_000;
 /** Progress lines would keep a stuck table alive, so it is also killed after this long. */
 const TABLE_MS_MAX = 1_800_000;
 
-const MODULES: Record<TableName, () => Promise<{ measure(method: Method): Table | Promise<Table> }>> = {
+const MODULES = {
   production: () => import("./tables/production.ts"),
   kill: () => import("./tables/kill.ts"),
   join: () => import("./tables/join.ts"),
@@ -26,7 +26,10 @@ const MODULES: Record<TableName, () => Promise<{ measure(method: Method): Table 
   memory: () => import("./tables/memory.ts"),
   hits: () => import("./tables/hits.ts"),
   balance: () => import("./tables/balance.ts"),
-};
+} satisfies Record<string, () => Promise<{ measure(method: Method): Table | Promise<Table> }>>;
+
+export type TableName = keyof typeof MODULES;
+export const TABLE_NAMES = Object.keys(MODULES) as TableName[];
 
 export interface Outcome {
   readonly table: Table;

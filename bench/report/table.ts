@@ -1,22 +1,6 @@
-// The tables of the report. Each has a module in `tables/` and a block in docs/performance.md of its name.
+// A table of the report. Each has a module in `tables/` and a block in docs/performance.md of its name.
 
 import type { SummaryRow } from "./summary.ts";
-
-export const TABLE_NAMES = [
-  "production",
-  "kill",
-  "join",
-  "restart",
-  "calls",
-  "express",
-  "cold",
-  "job",
-  "overload",
-  "memory",
-  "hits",
-  "balance",
-] as const;
-export type TableName = (typeof TABLE_NAMES)[number];
 
 export interface Table {
   readonly head: readonly string[];

@@ -2,6 +2,7 @@
 // Arguments and results are structured clones, and several calls may be in flight.
 
 import { type ChildProcess, type ForkOptions, fork } from "node:child_process";
+import { messageOf } from "../base/errors.ts";
 import { commandFile } from "../local/node-process.ts";
 
 type Method = (...args: never[]) => unknown;
@@ -82,7 +83,7 @@ export function serveParent(methods: Readonly<Record<string, Method>>): void {
     try {
       process.send?.([id, await methods[name]?.(...args)]);
     } catch (error) {
-      process.send?.([id, undefined, error instanceof Error ? error.message : String(error)]);
+      process.send?.([id, undefined, messageOf(error)]);
     }
   });
 }

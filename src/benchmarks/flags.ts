@@ -3,7 +3,7 @@
 
 import { Command, InvalidArgumentError, Option } from "commander";
 import { flagOf } from "../base/node-option-table.ts";
-import { parseBytes, parseCount, parseDurationMs, remarkOnCount } from "../base/text/units.ts";
+import { numberIn, parseBytes, parseCount, parseDurationMs, remarkOnCount } from "../base/text/units.ts";
 import { tell } from "./progress.ts";
 
 const EXIT_USAGE = 2;
@@ -55,7 +55,7 @@ export function count(max = Number.MAX_SAFE_INTEGER): Kind<number> {
 /** Seconds, or a duration with a unit. The value is in whole milliseconds. */
 export function seconds(msMin = 1): Kind<number> {
   const parse = (given: string): number => {
-    const ms = parseDurationMs(given) ?? 1_000 * numberIn(given);
+    const ms = parseDurationMs(given) ?? 1_000 * (numberIn(given) ?? Number.NaN);
     return ms >= msMin ? Math.ceil(ms) : refuse('a number of seconds, or a duration such as "500ms" or "2m"');
   };
   return { name: "seconds", parse };
@@ -105,7 +105,7 @@ export function exitWithUsageError(message: string): never {
 
 function numberKind(name: string, expected: string, isValid: (value: number) => boolean): Kind<number> {
   const parse = (given: string): number => {
-    const value = Number.isNaN(numberIn(given)) ? (parseCount(given) ?? Number.NaN) : numberIn(given);
+    const value = numberIn(given) ?? parseCount(given) ?? Number.NaN;
     if (!isValid(value))
       refuse(given.includes(",") ? `${expected}: give one number, without a comma` : expected);
     const remark = remarkOnCount(given);
@@ -113,12 +113,6 @@ function numberKind(name: string, expected: string, isValid: (value: number) => 
     return value;
   };
   return { name, parse };
-}
-
-/** Returns NaN unless the text is a finite number. */
-function numberIn(given: string): number {
-  const value = Number(given.trim() || Number.NaN);
-  return Number.isFinite(value) ? value : Number.NaN;
 }
 
 function parseOrRefuse<T>({ parse }: Kind<T>, given: string): T {

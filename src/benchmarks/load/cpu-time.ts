@@ -2,6 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { statFieldsOf, unlessMissing } from "../../io/os/system-files.ts";
+import { httpGet } from "../../local/node-http.ts";
 
 let ticksPerSecond: number | undefined;
 
@@ -14,6 +15,15 @@ export function cpuMicrosOf(pids: readonly number[]): number {
   let ticks = 0;
   for (const pid of pids) ticks += ticksOf(pid);
   return (ticks * 1_000_000) / ticksPerSecond;
+}
+
+/** Returns the total CPU time of Ringhold nodes from their metrics, in microseconds. It needs no /proc. */
+export async function nodesCpuMicros(nodes: readonly { readonly address: string }[]): Promise<number> {
+  const pages = await Promise.all(
+    nodes.map(({ address }) => httpGet(address, "/metrics", { timeoutMs: 5_000 })),
+  );
+  const seconds = pages.map(({ body }) => Number(/^process_cpu_seconds_total (\S+)$/m.exec(body)?.[1]));
+  return 1e6 * seconds.reduce((sum, each) => sum + each, 0);
 }
 
 /** User and system time of this process, in microseconds. */

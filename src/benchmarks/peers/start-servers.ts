@@ -3,6 +3,7 @@
 // are Valkey where that is installed (`find-redis-server.ts`).
 
 import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { createConnection } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -153,15 +154,13 @@ async function untilEachReplies(
 }
 
 async function untilListening(port: number): Promise<void> {
-  const isListening = () =>
-    new Promise<boolean>((resolve) => {
-      const socket = createConnection({ port, host: "127.0.0.1" });
-      socket.once("connect", () => {
-        socket.destroy();
-        resolve(true);
-      });
-      socket.once("error", () => resolve(false));
-    });
+  const isListening = (): Promise<boolean> => {
+    const socket = createConnection({ port, host: "127.0.0.1" });
+    return once(socket, "connect").then(
+      () => Boolean(socket.destroy()),
+      () => false,
+    );
+  };
   await waitFor(isListening, { what: `a server on port ${port}`, timeoutMs: 10_000, intervalMs: 20 });
 }
 

@@ -85,11 +85,6 @@ class RedisSubject implements Subject {
     this.target = withRingholdValues(this.#client);
   }
 
-  can(step: Step): boolean {
-    // Without replicas a killed master's keys are lost, so there is no recovery to measure.
-    return step !== "kill" && step !== "restart";
-  }
-
   async take(step: Step): Promise<Moved> {
     const { keys: all, valueBytes } = this.#options;
     const change = changeOf(step, this.#masters.length);
@@ -136,8 +131,6 @@ class RedisSubject implements Subject {
     const held = ((await keysOf(this.#masters.slice(-1))) * this.#masters.length) / this.#options.keys;
     return `${percentOf(this.#isGrowing ? held : Math.max(0, 1 - held))} copied`;
   }
-
-  async untilMovedKeysDropped(): Promise<void> {}
 
   async stop(): Promise<void> {
     await this.#client?.close();

@@ -4,37 +4,23 @@ import { columnsOf, formatCount, renderTable } from "../../base/text/text-table.
 import { formatBytes } from "../../base/text/units.ts";
 import { formatMs } from "../traffic/report.ts";
 import type { Phase, SubjectResult } from "./scenario.ts";
-
-/** The latency impact of one step: adding, removing or killing a node. */
-export interface Disturbance {
-  readonly step: string;
-  /** p99 latency during this step, divided by the p99 latency before any node was added or removed. */
-  readonly p99Ratio: number;
-}
-
-/** Compares the p99 latency of each step with that of the steady state before the first step. */
-export function disturbances({ phases }: SubjectResult): Disturbance[] {
-  const quiet = phases.find(({ isMove }) => !isMove)?.stats.p99Ms ?? 0;
-  return phases
-    .filter(({ isMove }) => isMove)
-    .map(({ name, stats }) => ({ step: name, p99Ratio: quiet === 0 ? 0 : stats.p99Ms / quiet }));
-}
+import type { Moved } from "./system-under-test.ts";
 
 /** Renders the amount of data moved and the time taken: one row per system and step. */
 export function renderMoves(results: readonly SubjectResult[]): string[] {
   const figures = ["copies moved", "bytes", "ideal", "moved/ideal", "start s", "move s", "copies/s"];
   const columns = columnsOf(["moves", "step"], [...figures, "p99/quiet"]);
-  const rows = results.flatMap((result) => {
-    const ratios = disturbances(result);
-    const moves = result.phases.filter(({ moved }) => moved !== undefined);
-    return moves.map((phase, index) => moveRow(result.subject, phase, ratios[index]?.p99Ratio ?? 0));
-  });
+  const rows = results.flatMap((result) =>
+    result.phases.flatMap((phase) =>
+      phase.moved === undefined ? [] : [moveRow(result, phase, phase.moved)],
+    ),
+  );
   return renderTable(columns, rows);
 }
 
-function moveRow(subject: string, { name, moved }: Phase, p99Ratio: number): string[] {
-  if (moved === undefined) return [subject, name];
+function moveRow({ subject, phases }: SubjectResult, { name, stats }: Phase, moved: Moved): string[] {
   const { keysMoved, bytesMoved, keysIdeal, startMs, moveMs } = moved;
+  const quietP99Ms = phases.find(({ isMove }) => !isMove)?.stats.p99Ms ?? 0;
   return [
     subject,
     name,
@@ -45,7 +31,7 @@ function moveRow(subject: string, { name, moved }: Phase, p99Ratio: number): str
     (startMs / 1000).toFixed(1),
     (moveMs / 1000).toFixed(1),
     moveMs === 0 ? "-" : formatCount((keysMoved * 1000) / moveMs),
-    p99Ratio.toFixed(2),
+    (quietP99Ms === 0 ? 0 : stats.p99Ms / quietP99Ms).toFixed(2),
   ];
 }
 

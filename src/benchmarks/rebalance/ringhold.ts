@@ -73,12 +73,8 @@ class RingholdSubject implements Subject {
     this.description = `Ringhold, Node ${process.version}, ${this.copies} copies, quorum writes${parts.filler === undefined ? "" : ", full, with snapshots"}`;
   }
 
-  can(_step: Step): boolean {
-    return true;
-  }
-
   async take(step: Step): Promise<Moved> {
-    const before = await this.#statuses();
+    const before = await this.#parts.cluster.statuses();
     const ringBefore = await ringOf(before);
     const counts = new Map([...before].map(([name, { copied }]) => [name, copied]));
     const keys = this.#parts.filler === undefined ? this.#parts.options.keys : await this.#parts.cache.size();
@@ -87,7 +83,7 @@ class RingholdSubject implements Subject {
     if (step === "restart") counts.delete(running.at(-1)!);
     await this.#parts.cluster.untilSafe({ timeoutMs: SAFE_TIMEOUT_MS });
     const moveMs = performance.now() - sinceMs;
-    const after = await this.#statuses();
+    const after = await this.#parts.cluster.statuses();
     const ringAfter = await ringOf(after);
     const all = keys * Math.min(this.copies, ringAfter.members.length);
     let [keysMoved, bytesMoved] = [0, 0];
@@ -101,7 +97,7 @@ class RingholdSubject implements Subject {
   }
 
   async progress(): Promise<string> {
-    const changes = [...(await this.#statuses()).values()].map(({ change }) => change);
+    const changes = [...(await this.#parts.cluster.statuses()).values()].map(({ change }) => change);
     return changes.some(({ slotsTotal }) => slotsTotal > 0)
       ? describeProgress(changes)
       : "waiting for the ring to change";
@@ -165,7 +161,7 @@ class RingholdSubject implements Subject {
   /** Waits until the nodes have deleted their copies of the keys that moved to other nodes. */
   async untilMovedKeysDropped(): Promise<void> {
     const isTidy = async (): Promise<boolean> => {
-      const statuses = [...(await this.#statuses()).values()];
+      const statuses = [...(await this.#parts.cluster.statuses()).values()];
       const held = statuses.reduce((sum, { store }) => sum + store.entries, 0);
       return held <= (await this.#parts.cache.size()) * this.copies * 1.01;
     };
@@ -183,10 +179,6 @@ class RingholdSubject implements Subject {
     filler?.stop();
     await cache.close();
     await stopNodes();
-  }
-
-  #statuses(): Promise<Map<string, NodeStatus>> {
-    return this.#parts.cluster.statuses();
   }
 }
 

@@ -85,7 +85,8 @@ async function runSubject(name: SubjectName, settings: Settings): Promise<Subjec
   process.once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
   try {
     tell(`${subject.name}: ${settings.nodes} nodes ready (${subject.description})`);
-    const steps = settings.steps.filter((step) => subject.can(step));
+    // Redis has no replicas here, so a killed master's keys are lost, and there is no recovery to measure.
+    const steps = settings.steps.filter((step) => name === "ringhold" || !["kill", "restart"].includes(step));
     if (steps.length < settings.steps.length)
       tell(`${subject.name}: skipping the steps kill and restart, which need replicas`);
     return await runScenario(subject, { ...settings, steps, onProgress: tell });

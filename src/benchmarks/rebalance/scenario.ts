@@ -104,7 +104,8 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
     if (warning !== undefined) print(warning);
     for (const step of steps) {
       await phase(step, step);
-      await stage(subject.untilMovedKeysDropped(), () => "waiting for moved keys to be dropped");
+      if (subject.untilMovedKeysDropped)
+        await stage(subject.untilMovedKeysDropped(), () => "waiting for moved keys to be dropped");
       await phase(`after ${step}`);
     }
     const endMs = performance.now();

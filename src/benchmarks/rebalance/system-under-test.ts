@@ -44,14 +44,12 @@ export interface Subject {
   /** The replication factor. */
   readonly copies: number;
   readonly target: LoadTarget;
-  /** Whether this system can run the benchmark step. Redis Cluster without replicas cannot lose a node. */
-  can(step: Step): boolean;
   /** Takes the step, and resolves when rebalancing has finished. */
   take(step: Step): Promise<Moved>;
   /** Says how far the current step is, such as `40 % copied`. */
   progress(): Promise<string>;
   /** Waits, with a time limit, until nodes have dropped the keys that the last step moved away. */
-  untilMovedKeysDropped(): Promise<void>;
+  untilMovedKeysDropped?(): Promise<void>;
   /** Stops the client and all servers. Idempotent. */
   stop(): Promise<void>;
 }

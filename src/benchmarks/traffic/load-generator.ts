@@ -4,7 +4,7 @@
 // The load is an open loop (`load-driver.ts`). Each simulated caller makes one call at a time, and queues the
 // calls that fall due meanwhile. Only one caller writes each key, so the key's expected final value is known.
 
-import { CacheError } from "../../base/errors.ts";
+import { CacheError, messageOf } from "../../base/errors.ts";
 import { Prng } from "../../base/hashing/prng.ts";
 import { Histogram } from "../../base/structures/histogram.ts";
 import type { LoadTarget } from "../load/client-interface.ts";
@@ -141,13 +141,13 @@ export class LoadGenerator {
 
   /** Writes every key once, in batches. If a batch fails, records it as "maybe applied" and throws. */
   async fill(): Promise<void> {
-    const { keys, valueBytes } = this.#options;
+    const { keys } = this.#options;
     let start = 0;
     for (let round = 0; start < keys; round++) {
       const end = Math.min(keys, start + BATCH * (round < FILL_ROUNDS_SLOW ? 1 : 4));
       const batches: Promise<void>[] = [];
       for (let from = start; from < end; from += BATCH) {
-        batches.push(this.#fillBatch(from, Math.min(end, from + BATCH), valueBytes));
+        batches.push(this.#fillBatch(from, Math.min(end, from + BATCH)));
       }
       await Promise.all(batches);
       start = end;
@@ -232,7 +232,8 @@ export class LoadGenerator {
     };
   }
 
-  async #fillBatch(from: number, to: number, valueBytes: number): Promise<void> {
+  async #fillBatch(from: number, to: number): Promise<void> {
+    const { valueBytes } = this.#options;
     const writes = Array.from({ length: to - from }, (_, offset) =>
       this.#ledger.begin(`key:${from + offset}`, { isDelete: false }),
     );
@@ -352,10 +353,6 @@ async function recordOutcome(
     throw error;
   });
   record("acknowledged");
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 function shown(value: unknown): string {

@@ -4,12 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { describeEnvironment } from "../../../src/benchmarks/environment.ts";
 import { svgChart, terminalChart } from "../../../src/benchmarks/rebalance/chart.ts";
-import {
-  disturbances,
-  isClean,
-  renderMoves,
-  renderPhases,
-} from "../../../src/benchmarks/rebalance/report.ts";
+import { isClean, renderMoves, renderPhases } from "../../../src/benchmarks/rebalance/report.ts";
 import type { Phase, SubjectResult } from "../../../src/benchmarks/rebalance/scenario.ts";
 import { checkSteps, parseStep } from "../../../src/benchmarks/rebalance/steps.ts";
 import { percentile, Timeline } from "../../../src/benchmarks/rebalance/timeline.ts";
@@ -92,7 +87,7 @@ describe("Timeline", () => {
 
 describe("The report", () => {
   test("sets what moved against the ideal, and the disturbance against the quiet time before", () => {
-    expect(disturbances(RESULT)).toEqual([{ step: "add", p99Ratio: 1.5 }]);
+    expect(renderMoves([RESULT]).slice(1)).toEqual([expect.stringMatching(/ add .* 1\.50$/)]);
     expect(renderMoves([RESULT])[1]).toMatch(
       /^A & B +add +1,000 +2\.0 KiB +800 +1\.25 +0\.5 +2\.0 +500 +1\.50$/,
     );

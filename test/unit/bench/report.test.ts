@@ -10,7 +10,7 @@ import { renderMarkdown, withBlock, withSummary } from "../../../bench/report/ma
 import { alternate, MAIN_SIDES, noRuns } from "../../../bench/report/method.ts";
 import { offerTwiceCapacity } from "../../../bench/report/overload/goodput.ts";
 import { SUMMARY_LABELS } from "../../../bench/report/summary.ts";
-import { TABLE_NAMES } from "../../../bench/report/table.ts";
+import { TABLE_NAMES } from "../../../bench/report/table-process.ts";
 import { jobTable } from "../../../bench/report/tables/job.ts";
 import { joinTable } from "../../../bench/report/tables/join.ts";
 import { killTable } from "../../../bench/report/tables/kill.ts";
