@@ -6,7 +6,7 @@
 // must be linearizable. The seed determines the faults, their nodes and their durations, but not the timing
 // of the real processes.
 
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,7 +15,6 @@ import { temporaryFolder } from "../src/benchmarks/leftovers.ts";
 import { percentile } from "../src/benchmarks/rebalance/timeline.ts";
 import { type CallEnd, LoadGenerator } from "../src/benchmarks/traffic/load-generator.ts";
 import { connect } from "../src/index.ts";
-import type { LocalClusterOptions } from "../src/local/cluster-options.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 import type { NodeHost } from "../src/local/state-directory.ts";
 import { type DutyCycle, startDutyCycle } from "./duty-cycle.ts";
@@ -32,10 +31,6 @@ export interface ChaosOptions {
   readonly isOnePass?: boolean;
   /** The seed that determines the sequence of faults. @default 1 */
   readonly seed?: number;
-  /** Calls a second. @default 1000 */
-  readonly rate?: number;
-  /** The number of keys that the load uses. @default 5000 */
-  readonly keys?: number;
   /** The names of the faults to inject. The default is all faults that this machine supports. */
   readonly only?: readonly string[] | undefined;
   /** Runs the nodes on the loopback interface, even if network namespaces are available. @default false */
@@ -101,6 +96,7 @@ export interface ChaosResult {
 }
 
 const NODES = 5;
+const LOAD = { rate: 1_000, keys: 5_000, callers: 20 };
 const CALM_MS = 1_500;
 const CALL_TIMEOUT_MS = 5_000;
 const SAFE_TIMEOUT_MS = 60_000;
@@ -356,15 +352,6 @@ function limitMemory(pid: number | undefined, isLimited: boolean): void {
   });
 }
 
-function hasPrlimit(): boolean {
-  try {
-    execFileSync("prlimit", ["--version"], { stdio: "pipe" });
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /** The names of all kinds of faults. */
 export const FAULT_NAMES: readonly string[] = KINDS.map(({ name }) => name);
 
@@ -372,33 +359,27 @@ export const FAULT_NAMES: readonly string[] = KINDS.map(({ name }) => name);
 export async function runChaos(options: ChaosOptions = {}): Promise<ChaosResult> {
   const { seed = 1, isPlain = false, onProgress = () => {} } = options;
   const obstacle = isPlain ? "plain processes were asked for" : HostNetwork.obstacle();
-  const network = obstacle === undefined ? HostNetwork.create(NODES) : undefined;
+  using network = obstacle === undefined ? HostNetwork.create(NODES) : undefined;
   using folder = temporaryFolder("ringhold-chaos-");
-  try {
-    if (obstacle !== undefined) onProgress(`no hosts of their own: ${obstacle}`);
-    const clock = fakedClock(folder.path);
-    const secretFile = join(folder.path, "secret");
-    writeFileSync(secretFile, SECRET, { mode: 0o600 });
-    const places = placesOf(network, clock?.environment ?? {});
-    // A long `--dead-grace` keeps failed nodes in the ring: this run tests failover, not rebalancing.
-    const session: LocalClusterOptions = {
-      places,
-      secretFile,
-      nodeArguments: ["--dead-grace", "10m"],
-      ...(network === undefined ? { basePort: 0, nodes: NODES } : { basePort: 7400 }),
-    };
-    const usable = KINDS.filter((kind) => canDo(kind, network !== undefined, clock !== undefined));
-    const missing = KINDS.filter((kind) => !usable.includes(kind)).map(({ name }) => name);
-    const wanted = usable.filter(({ name }) => options.only?.includes(name) ?? true);
-    if (wanted.length === 0) return { seed, obstacle, missing, rows: [] };
-    const client = { timeout: CALL_TIMEOUT_MS, secret: SECRET };
-    const rows = await withLocalSession({ ...session, client }, (parts) =>
-      injectFaults(parts, { network, setClock: clock?.set }, wanted, options),
-    );
-    return { seed, obstacle, missing, rows };
-  } finally {
-    network?.remove();
-  }
+  if (obstacle !== undefined) onProgress(`no hosts of their own: ${obstacle}`);
+  const clock = fakedClock(folder.path);
+  const places = placesOf(network, clock?.environment ?? {});
+  // A long `--dead-grace` keeps failed nodes in the ring: this run tests failover, not rebalancing.
+  const session = {
+    places,
+    secret: SECRET,
+    client: { timeout: CALL_TIMEOUT_MS },
+    nodeArguments: ["--dead-grace", "10m"],
+    ...(network === undefined ? { basePort: 0, nodes: NODES } : { basePort: 7400 }),
+  };
+  const usable = KINDS.filter((kind) => canDo(kind, network !== undefined, clock !== undefined));
+  const missing = KINDS.filter((kind) => !usable.includes(kind)).map(({ name }) => name);
+  const wanted = usable.filter(({ name }) => options.only?.includes(name) ?? true);
+  if (wanted.length === 0) return { seed, obstacle, missing, rows: [] };
+  const rows = await withLocalSession(session, (parts) =>
+    injectFaults(parts, { network, setClock: clock?.set }, wanted, options),
+  );
+  return { seed, obstacle, missing, rows };
 }
 
 async function injectFaults(
@@ -407,16 +388,10 @@ async function injectFaults(
   kinds: readonly Kind[],
   options: ChaosOptions,
 ): Promise<ChaosRow[]> {
-  const { seed = 1, minutes = 2, rate = 1_000, keys = 5_000, onProgress = () => {} } = options;
+  const { seed = 1, minutes = 2, onProgress = () => {} } = options;
   const prng = new Prng(seed).fork("tour");
   const ends: CallEnd[] = [];
-  const load = new LoadGenerator(loadTarget(cache), {
-    keys,
-    rate,
-    seed,
-    callers: 20,
-    onCall: (end) => ends.push(end),
-  });
+  const load = new LoadGenerator(loadTarget(cache), { ...LOAD, seed, onCall: (end) => ends.push(end) });
   await load.fill();
   const untilMs = performance.now() + minutes * 60_000;
   const rows: ChaosRow[] = [];
@@ -545,7 +520,7 @@ function progressLine(row: ChaosRow): string {
 }
 
 function canDo({ needs }: Kind, hasHosts: boolean, hasClock: boolean): boolean {
-  if (needs === "prlimit") return hasPrlimit();
+  if (needs === "prlimit") return spawnSync("prlimit", ["--version"]).status === 0;
   return (!needs.includes("hosts") || hasHosts) && (!needs.includes("clock") || hasClock);
 }
 

@@ -12,7 +12,8 @@
 //       Random process, network and clock faults (chaos-run.ts).
 
 import { styleText } from "node:util";
-import { formatCount, renderTable } from "../src/base/text/text-table.ts";
+import { messageOf } from "../src/base/errors.ts";
+import { type Column, columnsOf, formatCount, renderTable } from "../src/base/text/text-table.ts";
 import {
   count,
   exitWithUsageError,
@@ -116,21 +117,10 @@ function renderChaos({ seed, obstacle, missing, rows }: ChaosResult): string[] {
     "queues worked off after, ms",
     "safe after, ms",
   ];
-  const columns = [
-    { title: "fault" },
-    { title: "nodes" },
-    ...titles.map((title) => ({ title, align: "right" as const })),
-    { title: "kept" },
-  ];
-  const cells = rows.map(chaosCells);
-  const kept = columns.length - 1;
   return [
     "",
     `seed ${seed}${obstacle === undefined ? "" : `, plain processes: ${obstacle}`}`,
-    ...renderTable(columns, cells, {
-      paint: (look, text) => styleText(look, text),
-      look: (row, column) => (column === kept && cells[row]?.[kept] === "NO" ? "red" : undefined),
-    }),
+    ...renderKept(columnsOf(["fault", "nodes"], titles), rows.map(chaosCells)),
     ...(missing.length === 0 ? [] : [`not done here: ${missing.join(", ")}`]),
     ...rows.flatMap((row) => row.findings.map((finding) => `  ${row.fault}: ${finding}`)),
   ];
@@ -158,25 +148,23 @@ function chaosCells(row: ChaosRow): string[] {
 
 function renderResults(results: readonly ScenarioResult[]): string[] {
   const rows = results.flatMap((result) => result.checks.map((check) => checkRow(result.scenario, check)));
-  const columns = [
-    { title: "scenario" },
-    { title: "check" },
-    { title: "seen", align: "right" as const },
-    { title: "at most", align: "right" as const },
-    { title: "kept" },
-  ];
   return [
     "",
-    ...renderTable(columns, rows, {
-      paint: (look, text) => styleText(look, text),
-      look: (row, column) => (column === 4 && rows[row]?.[4] === "NO" ? "red" : undefined),
-    }),
+    ...renderKept(columnsOf(["scenario", "check"], ["seen", "at most"]), rows),
     ...results.flatMap((result) =>
       result.failures.slice(0, 5).map((line) => `  ${result.scenario}: ${line}`),
     ),
     "",
     ...verdictLines(results),
   ];
+}
+
+/** Renders a table whose rows have one more cell, which says whether the promise was kept. */
+function renderKept(columns: readonly Column[], rows: readonly string[][]): string[] {
+  return renderTable([...columns, { title: "kept" }], rows, {
+    paint: (look, text) => styleText(look, text),
+    look: (row, column) => (column === columns.length && rows[row]?.[column] === "NO" ? "red" : undefined),
+  });
 }
 
 function checkRow(scenario: string, { what, seen, limit, isKept }: Check): string[] {
@@ -194,8 +182,6 @@ endWithNpmScript("chaos");
 try {
   process.exitCode = (await main()) ? 0 : 1;
 } catch (error) {
-  process.stderr.write(
-    `The run could not go on: ${error instanceof Error ? error.message : String(error)}\n`,
-  );
+  process.stderr.write(`The run could not go on: ${messageOf(error)}\n`);
   process.exitCode = 1;
 }

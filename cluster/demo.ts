@@ -4,6 +4,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, styleText } from "node:util";
+import { messageOf } from "../src/base/errors.ts";
 import { formatCount, renderLabelledValues } from "../src/base/text/text-table.ts";
 import { drive } from "../src/benchmarks/load/load-driver.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load-generator.ts";
@@ -143,8 +144,6 @@ endWithNpmScript("demo");
 try {
   process.exitCode = (await runDemo()) ? 0 : 1;
 } catch (error) {
-  process.stderr.write(
-    `The demo could not go on: ${error instanceof Error ? error.message : String(error)}\n`,
-  );
+  process.stderr.write(`The demo could not go on: ${messageOf(error)}\n`);
   process.exitCode = 1;
 }

@@ -43,14 +43,14 @@ interface Node {
   next: Node | undefined;
 }
 
-/** Checks whether the reads and writes of one register are linearizable. An `initial` of 0 means absent. */
-export function checkRegister(operations: readonly RegisterOperation[], initial = 0): Verdict {
+/** Checks whether the reads and writes of one register are linearizable. It starts absent. */
+export function checkRegister(operations: readonly RegisterOperation[]): Verdict {
   const relevant = withoutUnreadUnknowns(operations).map(({ f, state, callMs, returnMs }) => ({
     callMs,
     returnMs,
     next: (held: number) => (f === "write" || held === state ? state : undefined),
   }));
-  return checkKey(relevant, initial);
+  return checkKey(relevant, 0);
 }
 
 /** Checks whether the operations on one key are linearizable, starting from the state `initial`. */
@@ -178,20 +178,17 @@ function nameOf(done: Uint32Array): string {
 
 /** Unlinks a call and its return from the list. They keep their pointers, so {@link unlift} can undo it. */
 function lift(call: Node): void {
-  call.previous!.next = call.next;
-  if (call.next !== undefined) call.next.previous = call.previous;
-  const end = call.match;
-  if (end === undefined) return;
-  end.previous!.next = end.next;
-  if (end.next !== undefined) end.next.previous = end.previous;
+  for (const node of [call, call.match]) {
+    if (node === undefined) continue;
+    node.previous!.next = node.next;
+    if (node.next !== undefined) node.next.previous = node.previous;
+  }
 }
 
 function unlift(call: Node): void {
-  const end = call.match;
-  if (end !== undefined) {
-    end.previous!.next = end;
-    if (end.next !== undefined) end.next.previous = end;
+  for (const node of [call.match, call]) {
+    if (node === undefined) continue;
+    node.previous!.next = node;
+    if (node.next !== undefined) node.next.previous = node;
   }
-  call.previous!.next = call;
-  if (call.next !== undefined) call.next.previous = call;
 }

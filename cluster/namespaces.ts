@@ -13,6 +13,8 @@
 // process exits, including on SIGINT, SIGTERM and SIGHUP.
 
 import { execFile, execFileSync, spawnSync } from "node:child_process";
+import { messageOf } from "../src/base/errors.ts";
+import { sendSignal } from "../src/io/os/os-process.ts";
 
 /** The number of a simulated host, from 1. {@link OBSERVER} stands for this process. */
 export type HostNumber = number;
@@ -28,7 +30,7 @@ const NARROW_BYTES = 600;
 const COMMAND_TIMEOUT_MS = 5_000;
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-export class HostNetwork {
+export class HostNetwork implements Disposable {
   readonly #name: string;
   readonly #prefix: string;
   readonly #count: number;
@@ -56,11 +58,11 @@ export class HostNetwork {
     if (process.getuid?.() !== 0) return "only root may make network namespaces";
     const name = `rhprobe${process.pid}`;
     try {
-      execFileSync("ip", ["netns", "add", name], { stdio: "pipe", timeout: COMMAND_TIMEOUT_MS });
-      execFileSync("ip", ["netns", "del", name], { stdio: "pipe", timeout: COMMAND_TIMEOUT_MS });
+      command(["netns", "add", name]);
+      command(["netns", "del", name]);
       return undefined;
     } catch (error) {
-      return `\`ip netns\` does not work here: ${error instanceof Error ? error.message.trim() : String(error)}`;
+      return `\`ip netns\` does not work here: ${messageOf(error).trim()}`;
     }
   }
 
@@ -164,7 +166,7 @@ export class HostNetwork {
     this.#isRemoved = true;
     const hosts = Array.from({ length: this.#count }, (_, index) => index + 1);
     const pids = batch(hosts.map((host) => `netns pids ${this.#namespace(host)}`));
-    for (const pid of pids.split("\n").filter(Boolean)) tryKill(Number(pid));
+    for (const pid of pids.split("\n").filter(Boolean)) sendSignal(Number(pid), "SIGKILL");
     batch([
       ...hosts.map((host) => `netns del ${this.#namespace(host)}`),
       // Delete each veth explicitly: open connections can keep a deleted namespace alive for minutes.
@@ -173,6 +175,10 @@ export class HostNetwork {
     ]);
     process.off("exit", this.#onExit);
     for (const signal of STOP_SIGNALS) process.off(signal, this.#onSignal);
+  }
+
+  [Symbol.dispose](): void {
+    this.remove();
   }
 
   #build(): void {
@@ -225,14 +231,6 @@ function batch(commands: readonly string[]): string {
   const input = commands.map((line) => `${line}\n`).join("");
   const options = { input, encoding: "utf8", timeout: COMMAND_TIMEOUT_MS * 2 } as const;
   return spawnSync("ip", ["-force", "-batch", "-"], options).stdout ?? "";
-}
-
-function tryKill(pid: number): void {
-  try {
-    process.kill(pid, "SIGKILL");
-  } catch {
-    // The process has already exited.
-  }
 }
 
 /**

@@ -103,16 +103,7 @@ export function pauseOne(
 
 /** Restarts all five nodes one at a time with SIGTERM under load, as in a rolling upgrade. */
 export function rollingRestart(options: ScenarioOptions = {}): Promise<ScenarioResult> {
-  return runRounds(
-    "rolling restart with SIGTERM",
-    { ...options, rounds: options.rounds ?? NODES },
-    {
-      silenceMsMax: KILL_SILENCE_MS_MAX,
-      isBackToBack: true,
-      hurt: (cluster, name) => cluster.kill(name, "SIGTERM").then(() => undefined),
-      mend: restartUntilSafe,
-    },
-  );
+  return roll("rolling restart with SIGTERM", "SIGTERM", options);
 }
 
 /**
@@ -120,16 +111,21 @@ export function rollingRestart(options: ScenarioOptions = {}): Promise<ScenarioR
  * data may be lost, although the nodes store nothing on disk.
  */
 export function rollingKill(options: ScenarioOptions = {}): Promise<ScenarioResult> {
-  return runRounds(
-    "rolling SIGKILL, gated on /safez",
-    { ...options, rounds: options.rounds ?? NODES },
-    {
-      silenceMsMax: KILL_SILENCE_MS_MAX,
-      isBackToBack: true,
-      hurt: (cluster, name) => cluster.kill(name).then(() => undefined),
-      mend: restartUntilSafe,
-    },
-  );
+  return roll("rolling SIGKILL, gated on /safez", "SIGKILL", options);
+}
+
+function roll(
+  scenario: string,
+  signal: "SIGTERM" | "SIGKILL",
+  given: ScenarioOptions,
+): Promise<ScenarioResult> {
+  const options = { ...given, rounds: given.rounds ?? NODES };
+  return runRounds(scenario, options, {
+    silenceMsMax: KILL_SILENCE_MS_MAX,
+    isBackToBack: true,
+    hurt: (cluster, name) => cluster.kill(name, signal).then(() => undefined),
+    mend: restartUntilSafe,
+  });
 }
 
 /**
@@ -151,10 +147,7 @@ export async function killAll(
   const checks: Check[] = [];
   for (const [kind, call] of Object.entries(calls)) {
     const startMs = performance.now();
-    const error = await call().then(
-      () => undefined,
-      (reason: unknown) => reason,
-    );
+    const error = await call().catch((reason: unknown) => reason);
     const tookMs = performance.now() - startMs;
     failures.push(
       `${kind}: ${error instanceof CacheError ? `${error.code} ${error.message}` : String(error)}`,
@@ -172,12 +165,10 @@ export async function killAll(
   await cluster.restart(cluster.names[0]!);
   options.onProgress?.("one node is back");
   const startMs = performance.now();
-  const error = await cache.set("after", "y").then(
-    () => undefined,
-    (reason: unknown) => reason,
-  );
-  if (error !== undefined) failures.push(`after the return: ${String(error)}`);
-  checks.push(performanceCheck("first call after the return: failed", error === undefined ? 0 : 1, 0));
+  const isSet = await cache
+    .set("after", "y")
+    .catch((error) => void failures.push(`after the return: ${error}`));
+  checks.push(performanceCheck("first call after the return: failed", isSet ? 0 : 1, 0));
   checks.push(latencyGoal("first call after the return: ms", performance.now() - startMs, timeoutMs));
   const isServed = await cache.set("later", "z", { timeout: RECOVERY_TIMEOUT_MS }).catch(() => false);
   checks.push(check("client did not recover", isServed ? 0 : 1, 0));
@@ -212,9 +203,8 @@ async function runRounds(
   { silenceMsMax, write, isBackToBack = false, hurt, mend }: Fault,
 ): Promise<ScenarioResult> {
   const { rounds: count = 10, rate = 2_000, keys = 20_000, calmMs = 1_500, onProgress } = options;
-  const client = { timeout: CALL_TIMEOUT_MS, ...(write === undefined ? {} : { write }) };
   await using cluster = await startCluster(CLUSTER);
-  const cache = await cluster.connect(client);
+  const cache = await cluster.connect({ timeout: CALL_TIMEOUT_MS, write });
   const load = new LoadGenerator(loadTarget(cache), { keys, rate });
   await load.fill();
   load.start();

@@ -6,10 +6,7 @@
 // So many processes on one machine are slow, so the load is light and timings have no limits. The load
 // generator's own delay is reported, to distinguish a busy machine from a slow cluster.
 
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { temporaryFolder } from "../src/benchmarks/leftovers.ts";
 import { LoadGenerator } from "../src/benchmarks/traffic/load-generator.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 import type { NodeHost } from "../src/local/state-directory.ts";
@@ -44,69 +41,62 @@ export async function liveInZones(options: ZonesOptions): Promise<ScenarioResult
   const { nodes, zones, rate = 30, keys = 2_000, onProgress = () => {} } = options;
   const obstacle = HostNetwork.obstacle();
   if (obstacle !== undefined) throw new Error(`no hosts can be made: ${obstacle}`);
-  const network = HostNetwork.create(nodes);
-  using folder = temporaryFolder("ringhold-zones-");
-  try {
-    const secretFile = join(folder.path, "secret");
-    writeFileSync(secretFile, SECRET, { mode: 0o600 });
-    const places = Array.from({ length: nodes }, (_, index) => placeOf(network, index + 1, zones));
-    const firstCount = Math.floor((nodes * 4) / 5);
-    const hostsOf = (zone: number) =>
-      places.map((_, index) => index + 1).filter((host) => host % zones === zone);
-    const lost = hostsOf(0);
-    const session = {
-      ...{ places: places.slice(0, firstCount), secretFile, basePort: PORT },
-      readyTimeoutMs: PATIENCE_MS,
-      // Keep a dead node in the ring for longer than a restart takes when all nodes share one machine.
-      nodeArguments: ["--dead-grace", `${10 + nodes}s`],
-      client: { timeout: CALL_TIMEOUT_MS, secret: SECRET },
+  using network = HostNetwork.create(nodes);
+  const places = Array.from({ length: nodes }, (_, index) => placeOf(network, index + 1, zones));
+  const firstCount = Math.floor((nodes * 4) / 5);
+  const hostsOf = (zone: number) =>
+    places.map((_, index) => index + 1).filter((host) => host % zones === zone);
+  const lost = hostsOf(0);
+  const session = {
+    ...{ places: places.slice(0, firstCount), secret: SECRET, basePort: PORT },
+    readyTimeoutMs: PATIENCE_MS,
+    // Keep a dead node in the ring for longer than a restart takes when all nodes share one machine.
+    nodeArguments: ["--dead-grace", `${10 + nodes}s`],
+    client: { timeout: CALL_TIMEOUT_MS },
+  };
+  return await withLocalSession(session, async ({ cluster, cache, readyMs }) => {
+    onProgress(`${firstCount} nodes in ${zones} zones, ready after ${Math.round(readyMs / 1000)} s`);
+    const load = new LoadGenerator(cache, { keys, rate });
+    // Let the nodes finish their startup work before adding load.
+    await untilSafe(cluster);
+    await load.fill();
+    const phases = {
+      [`${nodes - firstCount} join, one after another`]: () => joinAll(cluster, places.slice(firstCount)),
+      "the nodes of a zone are restarted in turn": () => restartEach(cluster, hostsOf(1)),
+      "the other zones are restarted in turn": async () => {
+        for (let zone = 2; zone <= zones; zone++) await restartTogether(cluster, hostsOf(zone % zones));
+      },
+      [`a zone of ${lost.length} is lost`]: () => loseAll(cluster, network, lost),
+      "it comes back as new nodes": () => returnAll(cluster, network, lost),
     };
-    return await withLocalSession(session, async ({ cluster, cache, readyMs }) => {
-      onProgress(`${firstCount} nodes in ${zones} zones, ready after ${Math.round(readyMs / 1000)} s`);
-      const load = new LoadGenerator(cache, { keys, rate });
-      // Let the nodes finish their startup work before adding load.
-      await untilSafe(cluster);
-      await load.fill();
-      const phases = {
-        [`${nodes - firstCount} join, one after another`]: () => joinAll(cluster, places.slice(firstCount)),
-        "the nodes of a zone are restarted in turn": () => restartEach(cluster, hostsOf(1)),
-        "the other zones are restarted in turn": async () => {
-          for (let zone = 2; zone <= zones; zone++) await restartTogether(cluster, hostsOf(zone % zones));
-        },
-        [`a zone of ${lost.length} is lost`]: () => loseAll(cluster, network, lost),
-        "it comes back as new nodes": () => returnAll(cluster, network, lost),
-      };
-      const rounds: Round[] = [];
-      load.start();
-      try {
-        for (const [name, run] of Object.entries(phases)) {
-          await run();
-          const round = { node: name, load: load.takeResult(), hurtSilenceMs: load.takeLongestStallMs() };
-          rounds.push({ ...round, deadMs: undefined });
-          onProgress(phaseLine(round));
-        }
-      } finally {
-        await load.stop();
+    const rounds: Round[] = [];
+    load.start();
+    try {
+      for (const [name, run] of Object.entries(phases)) {
+        await run();
+        const round = { node: name, load: load.takeResult(), hurtSilenceMs: load.takeLongestStallMs() };
+        rounds.push({ ...round, deadMs: undefined });
+        onProgress(phaseLine(round));
       }
-      const verdict = await load.verify();
-      const results = [...rounds.map((round) => round.load), load.result()];
-      return {
-        scenario: `${nodes} nodes in ${zones} zones`,
-        ...{ rounds, verdict },
-        checks: [
-          ...loadChecks(results, undefined),
-          ...lossChecks(verdict),
-          check("load itself late, ms", Math.max(...results.map((each) => each.ownDelayMaxMs)), undefined),
-        ],
-        failures: [
-          ...results.flatMap(({ failures, staleExamples }) => [...failures, ...staleExamples]),
-          ...verdict.examples,
-        ],
-      };
-    });
-  } finally {
-    network.remove();
-  }
+    } finally {
+      await load.stop();
+    }
+    const verdict = await load.verify();
+    const results = [...rounds.map((round) => round.load), load.result()];
+    return {
+      scenario: `${nodes} nodes in ${zones} zones`,
+      ...{ rounds, verdict },
+      checks: [
+        ...loadChecks(results, undefined),
+        ...lossChecks(verdict),
+        check("load itself late, ms", Math.max(...results.map((each) => each.ownDelayMaxMs)), undefined),
+      ],
+      failures: [
+        ...results.flatMap(({ failures, staleExamples }) => [...failures, ...staleExamples]),
+        ...verdict.examples,
+      ],
+    };
+  });
 }
 
 function placeOf(network: HostNetwork, host: HostNumber, zones: number): NodeHost {

@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { Child } from "../../src/benchmarks/child.ts";
 import type { NodeOptions, NodeStatus } from "../../src/index.ts";
+import { withTimeout } from "../../src/server/async-helpers.ts";
 import type { Application, Call, Launch, Outcome } from "./messages.ts";
 
 /** The timeout for any start, call, stop or rebalancing. It is so long that only a hang can exceed it. */
@@ -93,11 +94,8 @@ function spawnApplication(isWorker: boolean): ChildProcess {
 
 /** A call that the process does not answer, or not in time, may have been applied. */
 async function outcomeOf(answer: Promise<Outcome>): Promise<Outcome> {
-  const late = new Promise<never>((_, reject) => {
-    const timer = setTimeout(reject, PATIENCE_MS, new Error("The process did not answer"));
-    answer.finally(() => clearTimeout(timer)).catch(reject);
-  });
-  return Promise.race([answer, late]).catch(({ message }: Error) => ({
+  const late = (): Error => new Error("The process did not answer");
+  return withTimeout(answer, PATIENCE_MS, late).catch(({ message }: Error) => ({
     kind: "failed",
     error: message,
     applied: "maybe",

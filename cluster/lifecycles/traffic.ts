@@ -116,7 +116,7 @@ export class Traffic {
   }
 
   #pick<T>(list: readonly T[]): T {
-    const picked = list[this.#prng.below(list.length)];
+    const picked = this.#prng.pick(list);
     if (picked === undefined) throw new Error("No instance is ready");
     return picked;
   }
