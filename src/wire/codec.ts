@@ -13,7 +13,7 @@ import { columnsOf, readRun, writeRun } from "./columnar-messages.ts";
 import { check, InvalidField } from "./field-codecs.ts";
 import { FRAME_ITEMS_MAX } from "./limits.ts";
 import { Packr, Unpackr } from "./msgpack.ts";
-import { type ScanLimits, scanFrame } from "./msgpack-validation.ts";
+import { scanFrame } from "./msgpack-validation.ts";
 import { allowedFrom, codeOf, kindOf, packMessage, parseMessage, type Source } from "./schema.ts";
 
 /** The first item of every frame: the version of its layout. Any other version is rejected. */
@@ -126,14 +126,14 @@ export function releaseFrame(frame: Uint8Array): void {
  * Decodes a frame from `source`. For any input it returns either messages whose fields all have their
  * declared type and range, or the reason for rejection. Byte arrays in the messages are views of `frame`.
  */
-export function decodeFrame(frame: Uint8Array, source: Source, limits?: Partial<ScanLimits>): Decoded {
+export function decodeFrame(frame: Uint8Array, source: Source): Decoded {
   try {
     const allowed = allowedFrom(source);
     const run = onlyRun(frame);
     if (run !== undefined) {
       return { ok: true, messages: parseRun(run.code, run.bytes, { allowed, countMax: FRAME_ITEMS_MAX }) };
     }
-    const unpacked = unpackValue(frame, limits);
+    const unpacked = unpackValue(frame);
     return unpacked.ok ? { ok: true, messages: parseFrame(unpacked.value, allowed) } : unpacked;
   } catch (error) {
     if (error instanceof InvalidField) return { ok: false, reason: error.message };
@@ -204,9 +204,8 @@ function plain(bytes: Uint8Array): Uint8Array {
 /** Validates and decodes one msgpack value. Byte arrays in the result are views of `bytes`. Never throws. */
 export function unpackValue(
   bytes: Uint8Array,
-  limits?: Partial<ScanLimits>,
 ): { readonly ok: true; readonly value: unknown } | { readonly ok: false; readonly reason: string } {
-  const reason = scanFrame(bytes, limits);
+  const reason = scanFrame(bytes);
   if (reason !== undefined) return { ok: false, reason };
   try {
     return { ok: true, value: unpackr.unpack(plain(bytes)) };

@@ -8,13 +8,6 @@
 
 import { FRAME_DEPTH_MAX, FRAME_ITEMS_MAX } from "./limits.ts";
 
-export interface ScanLimits {
-  /** Maximum nesting depth of arrays, from 1 to {@link FRAME_DEPTH_MAX}. */
-  readonly depthMax: number;
-  /** Maximum number of msgpack values, arrays included. */
-  readonly itemsMax: number;
-}
-
 // Scratch space for one scan: the number of items still expected at each nesting depth.
 const pending = new Float64Array(FRAME_DEPTH_MAX + 1);
 
@@ -57,10 +50,9 @@ for (const [first, kind, size] of [
  * Checks that `bytes` are exactly one msgpack value within the limits. Returns the reason if not, otherwise
  * `undefined`. Linear in the number of items, not in bytes.
  */
-export function scanFrame(bytes: Uint8Array, limits: Partial<ScanLimits> = {}): string | undefined {
+export function scanFrame(bytes: Uint8Array): string | undefined {
   const end = bytes.length;
-  const depthMax = Math.min(limits.depthMax ?? FRAME_DEPTH_MAX, FRAME_DEPTH_MAX);
-  let items = limits.itemsMax ?? FRAME_ITEMS_MAX;
+  let items = FRAME_ITEMS_MAX;
   let position = 0;
   let depth = 0;
   pending[0] = 1;
@@ -97,7 +89,7 @@ export function scanFrame(bytes: Uint8Array, limits: Partial<ScanLimits> = {}): 
     // Every item takes at least one byte, so a count beyond what is left can never be satisfied.
     if (count > end - position) return "cut short";
     if (count > items) return "too many items";
-    if (++depth > depthMax) return "nested too deeply";
+    if (++depth > FRAME_DEPTH_MAX) return "nested too deeply";
     pending[depth] = count;
   }
 }

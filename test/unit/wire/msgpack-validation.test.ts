@@ -73,8 +73,6 @@ describe("scanFrame", () => {
     expect(scanFrame(nested(FRAME_DEPTH_MAX + 1))).toBe("nested too deeply");
     expect(scanFrame(flat(FRAME_ITEMS_MAX))).toBeUndefined();
     expect(scanFrame(flat(FRAME_ITEMS_MAX + 1))).toBe("too many items");
-    expect(scanFrame(nested(3), { depthMax: 2 })).toBe("nested too deeply");
-    expect(scanFrame(flat(11), { itemsMax: 10 })).toBe("too many items");
   });
 
   test.each([
