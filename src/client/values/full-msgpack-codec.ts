@@ -9,7 +9,7 @@
 // is an extension only for msgpackr, so its header is replaced after encoding and before decoding.
 
 import { assert } from "../../base/assert.ts";
-import { CacheError } from "../../base/errors.ts";
+import { CacheError, messageOf } from "../../base/errors.ts";
 import { utf8Bytes } from "../../base/text/utf8.ts";
 import { addExtension, Packr, Unpackr } from "../../wire/msgpack.ts";
 import { packError, unpackError } from "./error-codec.ts";
@@ -93,7 +93,7 @@ export function packGeneral(
     return packCopy?.(copy) ?? withPlainTexts(packr.pack(copy));
   } catch (error) {
     if (error instanceof CacheError) throw error;
-    const reason = (error instanceof Error ? error.message : String(error)).slice(0, 100);
+    const reason = messageOf(error).slice(0, 100);
     throw new CacheError(
       "ERR_INVALID_ARGUMENT",
       `Value cannot be stored: accessing one of its properties threw an error (${reason})`,

@@ -2,7 +2,7 @@
 // taken for absent, would stay in the cache, so a doubtful result is refused as a whole. That includes every
 // array: `where id in (...)` returns its rows in any order.
 
-import { CacheError } from "../../../base/errors.ts";
+import { argumentError, type CacheError } from "../../../base/errors.ts";
 
 /** What the `load` function of `getOrSetMany` returns: each key's row, or the error of loading it. */
 export type LoadedRows<T> = ReadonlyMap<string, T | Error>;
@@ -29,6 +29,5 @@ function isMap(value: unknown): value is ReadonlyMap<unknown, unknown> {
 
 function refusal(what: string): CacheError {
   const advice = "return a Map by key, such as new Map(rows.map((row) => [String(row.id), row]))";
-  const options = { details: { argument: "load" }, applied: "no" } as const;
-  return new CacheError("ERR_INVALID_ARGUMENT", `The function load returned ${what}: ${advice}`, options);
+  return argumentError("load", `The function load returned ${what}: ${advice}`);
 }

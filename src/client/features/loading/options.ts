@@ -1,6 +1,6 @@
 // The options of `getOrSet`, and their validation.
 
-import { CacheError } from "../../../base/errors.ts";
+import { argumentError } from "../../../base/errors.ts";
 import { shareAcrossCopies } from "../../../base/shared-class.ts";
 import {
   type CallOptions,
@@ -73,10 +73,9 @@ class Loaded {
 shareAcrossCopies(Loaded, "Loaded");
 
 function refuseToStore(): never {
-  throw new CacheError(
-    "ERR_INVALID_ARGUMENT",
+  throw argumentError(
+    "value",
     "Cannot store the result of loaded() here: return it from load, or as a row in the Map of getOrSetMany. Other calls take its options as an argument",
-    { details: { argument: "value" }, applied: "no" },
   );
 }
 

@@ -48,7 +48,7 @@ export async function runTransaction<T>(
       const mustQueue =
         turn === undefined && items.some(({ key, isRead }) => !isRead && ports.queues.has(key));
       if (outcome !== undefined && !mustQueue && (await finish(ports, items))) return outcome.result;
-      if (runs === RUNS_MAX) throw conflictError(runs);
+      if (runs === RUNS_MAX) throw conflictError();
       if (turn === undefined) turn = await takeTurn(ports.queues, items, signal);
       else await sleep(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** (runs - 1)), signal);
     }
@@ -57,9 +57,9 @@ export async function runTransaction<T>(
   }
 }
 
-function conflictError(runs: number): CacheError {
-  const message = `The transaction conflicted with other writes in ${runs === 1 ? "its only attempt" : `all ${runs} attempts`}`;
-  return new CacheError("ERR_CONFLICT", message, { details: { runs }, applied: "no" });
+function conflictError(): CacheError {
+  const message = `The transaction conflicted with other writes in all ${RUNS_MAX} attempts`;
+  return new CacheError("ERR_CONFLICT", message, { details: { runs: RUNS_MAX }, applied: "no" });
 }
 
 async function takeTurn(
