@@ -24,7 +24,7 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import { collectionKindOf, packRecords } from "../collections/collection-format.ts";
 import { type FeedItem, GAP } from "../messages/subscriptions.ts";
 import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { FOUND_NOTHING, FOUND_OWN_VALUE } from "../replica/compute-write-effect.ts";
+import { FOUND_OWN_VALUE } from "../replica/compute-write-effect.ts";
 import {
   appendixOf,
   bareValue,
@@ -32,7 +32,7 @@ import {
   isNegativeOrPlaceholder,
   withMetadata,
 } from "../shared/entry-metadata.ts";
-import { isExpired, isPrepared } from "../store/entry.ts";
+import { FOUND_NOTHING, isExpired, isPrepared } from "../store/entry.ts";
 import type { KeyObserver, RemovalCause, Store, StoredChange } from "../store/store.ts";
 import { isCommittedWrite, isSettledFrom, readPrepared } from "../store/write-intents.ts";
 import type { Feed, SubscriberQueues } from "./subscriber-queues.ts";

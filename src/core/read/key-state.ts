@@ -6,7 +6,6 @@ import { formatSpan } from "../../base/text/units.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import { emptyAtOf } from "../collections/collection-format.ts";
 import type { Entry } from "../messages/values.ts";
-import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
 import {
   freshUntil,
   hasMetadata,
@@ -14,7 +13,7 @@ import {
   isNegativeOrPlaceholder,
   tagsOf,
 } from "../shared/entry-metadata.ts";
-import { isExpired, isFresh, isPrepared } from "../store/entry.ts";
+import { FOUND_NOTHING, isExpired, isFresh, isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { HEAD } from "../store/value-head.ts";
 

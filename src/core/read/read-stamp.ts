@@ -5,8 +5,7 @@
 import type { GetReply } from "../messages/replies.ts";
 import { NO_CLIENT } from "../messages/special-values.ts";
 import type { Entry } from "../messages/values.ts";
-import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
-import { isBatched } from "../store/entry.ts";
+import { FOUND_NOTHING, isBatched } from "../store/entry.ts";
 
 /** A node names its own operations by its origin plus 1. Clients draw from a range 65,536 times as large. */
 const NODE_CLIENT_MAX = 2 ** 32;
@@ -19,6 +18,8 @@ export interface ReadStamp {
    * `undecided`: a transaction has prepared the key since. `emptyDelete`: a delete that found no value.
    */
   readonly heldBy: "write" | "emptyDelete" | "transaction" | "undecided";
+  /** With `emptyDelete`: the version of the last change before it, if a replica has reported it. */
+  readonly changedVersion?: number | undefined;
 }
 
 /** Returns the reply with the stamp of `held`, the entry that it was made from. */

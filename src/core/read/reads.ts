@@ -79,8 +79,7 @@ export class Reads {
     const select = request.want === "exists" ? HEAD : request.select;
     const entry = this.#readLocal(slot, request.key, request.read, liveOf, now, select);
     if (entry === undefined && request.wantsStamp) {
-      const miss = getReplyOf(replyTo.id, request.want, undefined);
-      this.#requestContext.replies.send(replyTo, withStamp(miss, store.peek(slot, request.key, HEAD)));
+      this.#replyMissing(replyTo, store.peek(slot, request.key, HEAD), store.hiddenVersionOf(request.key));
       return;
     }
     if (entry !== NOT_ALONE) {
@@ -100,10 +99,18 @@ export class Reads {
           ...getReplyOf(replyTo.id, "value", undefined),
           version,
         });
+      } else if (request.wantsStamp && result.changedVersion !== undefined) {
+        this.#replyMissing(replyTo, result.entry, result.changedVersion);
       } else {
         this.#found(replyTo, request, result.entry, at);
       }
     });
+  }
+
+  #replyMissing(replyTo: ReplyTo, held: Entry | undefined, changedVersion: number): void {
+    const miss = withStamp(getReplyOf(replyTo.id, "value", undefined), held);
+    const isHidden = miss.heldBy === "emptyDelete" && changedVersion > 0;
+    this.#requestContext.replies.send(replyTo, isHidden ? { ...miss, changedVersion } : miss);
   }
 
   /** If the nodes write in mode `async` or `all`, one copy is as good as several. */
@@ -178,6 +185,8 @@ export class Reads {
     select?: Uint8Array,
   ): Entry | undefined | typeof NOT_ALONE {
     if (this.#unavailableReason(now) !== undefined) return NOT_ALONE;
+    // Only a reply's stamp has the hidden version, which WATCH needs.
+    if (read === "quorum" && this.#context.store.hiddenVersionOf(key) > 0) return NOT_ALONE;
     const entry = this.#readLocal(slotOfKey(key), key, read, liveOf, now, select);
     return entry !== NOT_ALONE && entry !== undefined && isPrepared(entry) ? NOT_ALONE : entry;
   }

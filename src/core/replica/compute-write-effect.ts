@@ -28,7 +28,7 @@ import {
 } from "../shared/entry-metadata.ts";
 import { bucketsIn, contentOf } from "../shared/stored-buckets.ts";
 import { afterTaking, bucketOf, levelAfter, levelOf, PERIODS_MAX, refilled } from "../shared/token-bucket.ts";
-import { isBatched, isKept, isLive, isPrepared } from "../store/entry.ts";
+import { FOUND_NOTHING, isBatched, isKept, isLive, isPrepared } from "../store/entry.ts";
 import { preparedOver } from "../store/write-intents.ts";
 
 /** The effect of a write request: `keep` changes nothing, `write` stores a value, `refuse` is an error. */
@@ -244,8 +244,6 @@ export function numberIn(entry: Pick<Entry, "value" | "format">): number | undef
   return format === VALUE_FORMAT.number || String(number) === text ? number : undefined;
 }
 
-/** Marks a tombstone (in its `format` field) whose delete found no value, so a retry also returns false. */
-export const FOUND_NOTHING: ValueFormat = 1;
 /** Marks the tombstone of a key that one transaction created and deleted. Watchers must hear of it. */
 export const FOUND_OWN_VALUE: ValueFormat = 2;
 

@@ -4,7 +4,7 @@
 import { codeUnitAt } from "../../base/text/code-units.ts";
 import { emptyAtOf } from "../collections/collection-format.ts";
 import { NO_CLIENT } from "../messages/special-values.ts";
-import type { Change, Entry } from "../messages/values.ts";
+import type { Change, Entry, ValueFormat } from "../messages/values.ts";
 import { freshUntil, isEvictionExempt, isNegativeOrPlaceholder } from "../shared/entry-metadata.ts";
 
 /** The part of an entry that orders it among the versions of its key. */
@@ -65,6 +65,14 @@ export function isWrittenBy(entry: OperationId | undefined, { opClient, opSeq }:
 /** Whether the entry records a delete or an expiry. An empty value is not a tombstone. */
 export function isTombstone(entry: Pick<Entry, "value">): boolean {
   return entry.value === undefined;
+}
+
+/** Marks a tombstone (in its `format` field) whose delete found no value, so a retry also returns false. */
+export const FOUND_NOTHING: ValueFormat = 1;
+
+/** Whether the entry changes nothing for a reader: it is a delete that found no value, or a write intent. */
+export function isNoChange(entry: Pick<Entry, "format" | "expiresAt">, isTombstone: boolean): boolean {
+  return isTombstone ? entry.format === FOUND_NOTHING : isPrepared(entry);
 }
 
 /** Whether the entry has expired at `wallMs`: from `expiresAt` on, inclusive. Tombstones never expire. */

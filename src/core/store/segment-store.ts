@@ -17,6 +17,7 @@
 import type { Hashes } from "../../base/hashing/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/keys/redis-key-encoding.ts";
+import { RecentMap } from "../../base/structures/recent-map.ts";
 import { compareBytes, headerOf, NO_PAYLOAD } from "../collections/collection-format.ts";
 import { type OpenCollection, sourceOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
@@ -39,6 +40,7 @@ import {
   invalidatedEntryOf,
   isExpired,
   isInvalidation,
+  isNoChange,
   isPrepared,
   isRecordKey,
   isSameVersion,
@@ -124,6 +126,8 @@ const EAGER_DROP_MAX = 8;
 /** Few loads take longer. Those that find nothing leave placeholders, which must not crowd out values. */
 const PLACEHOLDER_SPARED_MS = 10_000;
 
+/** Between this many versions and twice as many are kept. A WATCH usually needs one for a few round trips. */
+const HIDDEN_VERSIONS_MAX = 8_192;
 /** The recent patches of large collections take this share of the budget, on top of it, up to a limit. */
 const HISTORY_SHARE = 1 / 32;
 const HISTORY_BYTES_MAX = 8 * 1024 * 1024;
@@ -173,6 +177,8 @@ export class SegmentStore implements Store {
   readonly #table: RecordTable;
   readonly #collections: StoredCollections;
   readonly #history: PatchHistory;
+  /** By the key's hash. */
+  readonly #hiddenVersions = new RecentMap<number, number>(HIDDEN_VERSIONS_MAX);
   readonly #log: SegmentLog;
   readonly #reclaimer: SegmentReclaimer;
   readonly #cutoffs: RecordCutoffs;
@@ -321,6 +327,10 @@ export class SegmentStore implements Store {
     return { cause: tombstoneCauseAt(words, at), atMs: dueAt(words, at) - this.#options.tombstoneTtlMs };
   }
 
+  hiddenVersionOf(key: string): number {
+    return this.#hiddenVersions.get(this.hashOf(key)) ?? 0;
+  }
+
   get(slot: Slot, key: string, wallMs: number, select?: Uint8Array): Entry | undefined {
     this.#wallMs = wallMs;
     const ref = this.#find(slot, key);
@@ -384,6 +394,12 @@ export class SegmentStore implements Store {
       const order = compareVersions(entry, heldVersion);
       if (order === 0 && !this.#mayBeOldInvalidation(entry, held)) return STORED;
       if (order < 0) return { status: "newer", heldVersion: heldVersion.version };
+      // An intent keeps the version of a value, but not that of a tombstone.
+      const isDelete = entry.value === undefined;
+      const isOnDelete = this.#table.isTombstone(held);
+      const isHiding = (isDelete || isOnDelete) && isNoChange(entry, isDelete);
+      if (isHiding && !isNoChange(this.#table.headOf(held, entry.key), isOnDelete))
+        this.#hiddenVersions.set(hash, heldVersion.version);
     }
     const patch = settled === undefined ? options?.patch : settled.patch;
     if (patch === undefined) this.#collections.forget(entry.key);

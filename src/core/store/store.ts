@@ -286,6 +286,8 @@ export interface Store {
   isChunked(slot: Slot, key: string): boolean;
   /** Why and when the key became a tombstone; `undefined` if it is none. */
   removalOf(slot: Slot, key: string): Removal | undefined;
+  /** The version of the key's last change that an entry with `isNoChange` has recently replaced; or 0. */
+  hiddenVersionOf(key: string): number;
   /** The key's unexpired, possibly stale value; never a tombstone. Counts as a use for eviction. */
   get(slot: Slot, key: string, wallMs: number, select?: Uint8Array): Entry | undefined;
   /** A buffer from the pool for large values. It may hold old data. */

@@ -9,10 +9,9 @@ import {
   currentFor,
   type Decision,
   decide,
-  FOUND_NOTHING,
   needsCurrent,
 } from "../replica/compute-write-effect.ts";
-import { isKept, isLive } from "../store/entry.ts";
+import { FOUND_NOTHING, isKept, isLive } from "../store/entry.ts";
 import { BatchEditor, type EditedValue } from "./batch-editor.ts";
 
 /** A value written earlier in the same batch has no version yet. No `ifVersion` condition matches this. */
@@ -72,7 +71,11 @@ export class WorkingEntry {
   apply(change: Change): Decision {
     const decision = this.#decide(change);
     if (decision.type !== "write") return decision;
-    const { value, format, expiresAt } = decision;
+    const { value, expiresAt } = decision;
+    // A delete that finds nothing must not hide what the batch has changed before it.
+    const isEmptyDelete = value === undefined && decision.format === FOUND_NOTHING;
+    const earlier = isEmptyDelete ? this.written : undefined;
+    const format = earlier === undefined ? decision.format : earlier.value ? 0 : earlier.format;
     this.written = { value, format, expiresAt, version: NO_VERSION };
     this.isOverwritten ||= !needsCurrent(change);
     return decision;

@@ -4,8 +4,8 @@
 
 import type { Failure } from "../../core/messages/replies.ts";
 import { DELETE_IF_ABSENT } from "../../core/messages/values.ts";
-import { FOUND_NOTHING } from "../../core/replica/compute-write-effect.ts";
 import { TOMBSTONE_IF_MISSING } from "../../core/replica/restore-tombstones.ts";
+import { FOUND_NOTHING } from "../../core/store/entry.ts";
 import { askAll, failureOf } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 

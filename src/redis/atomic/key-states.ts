@@ -10,9 +10,16 @@ import { NO_BYTES } from "../protocol/values.ts";
 
 export type KeyState = number;
 
-export function stateOf(entry: Pick<Got, "found" | "version" | "heldVersion" | "heldBy">): KeyState {
-  if (entry.found) return entry.version;
-  return entry.heldBy === "emptyDelete" ? 0 : 0 - (entry.heldVersion ?? 0);
+type Read = Pick<Got, "found" | "version" | "heldVersion" | "heldBy" | "changedVersion">;
+
+/** The state to compare later reads with. Whatever changes the key afterwards has a higher version. */
+export function stateOf(entry: Read): KeyState {
+  return entry.found ? entry.version : 0 - (entry.heldVersion ?? 0);
+}
+
+/** The state at such a later read, for which a delete that found nothing does not count. */
+export function laterStateOf(entry: Read): KeyState {
+  return entry.heldBy === "emptyDelete" ? 0 - (entry.changedVersion ?? 0) : stateOf(entry);
 }
 
 /** The version that a commit requires for the state to hold; 0 for an absent key. */
@@ -29,7 +36,7 @@ export function hasChanged({ before, now }: Record<"before" | "now", KeyState>):
 export async function statesOf(
   keyspace: Keyspace,
   keys: readonly string[],
-  read: "quorum" | "default" = "quorum",
+  { read = "quorum", of = laterStateOf }: { read?: "quorum" | "default"; of?: typeof stateOf } = {},
 ): Promise<Map<string, KeyState> | Failure> {
   const answers = await askAll(
     keys,
@@ -40,7 +47,7 @@ export async function statesOf(
   for (const [index, key] of keys.entries()) {
     const answer = answers[index];
     if (answer?.kind === "failed") return answer;
-    states.set(key, answer?.kind === "got" ? stateOf(answer) : 0);
+    states.set(key, answer?.kind === "got" ? of(answer) : 0);
   }
   return states;
 }

@@ -2,9 +2,9 @@
 
 import type { Slot } from "../../../src/base/ids.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { FOUND_NOTHING } from "../../../src/core/replica/compute-write-effect.ts";
 import { isForgettingVersion } from "../../../src/core/shared/cleared-entries.ts";
 import type { Effect, Input, Now } from "../../../src/core/state-machine.ts";
+import { FOUND_NOTHING } from "../../../src/core/store/entry.ts";
 import type { MergeOptions, MergeResult } from "../../../src/core/store/store.ts";
 import { ObservedStore } from "../world/observed-store.ts";
 import { createCoreNode } from "../world/subjects.ts";

@@ -43,6 +43,7 @@ export type BasicStore = Omit<
   | "versionsAbove"
   | "largestHeads"
   | "removalOf"
+  | "hiddenVersionOf"
   | "unevictableUsage"
   | "eviction"
   | "isUnevictable"

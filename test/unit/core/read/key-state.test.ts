@@ -3,7 +3,7 @@ import { slotOfKey } from "../../../../src/base/hashing/hash.ts";
 import { stampOf } from "../../../../src/core/cluster/hybrid-clock.ts";
 import type { Entry } from "../../../../src/core/messages/values.ts";
 import { copyStateOf, decisiveCopyOf } from "../../../../src/core/read/key-state.ts";
-import { FOUND_NOTHING } from "../../../../src/core/replica/compute-write-effect.ts";
+import { FOUND_NOTHING } from "../../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../../src/core/store/segment-store.ts";
 import type { MergeOptions } from "../../../../src/core/store/store.ts";
 import { loadHashes } from "../../../../src/io/hashes.ts";

@@ -45,6 +45,14 @@ describe("applyBatch", () => {
     expect(content).toMatchObject({ value: undefined });
   });
 
+  it("stores the tombstone of a real delete when a later delete of the batch finds nothing", () => {
+    const changes = requests(increment, { type: "delete" }, { type: "delete" });
+
+    const { content } = applyBatch(changes, undefined, { ...AT, alwaysWritesTombstone: true });
+
+    expect(content).toMatchObject({ value: undefined, format: 0 });
+  });
+
   it("applies changes in order, and returns an outcome for each", () => {
     const changes = requests(
       increment,
