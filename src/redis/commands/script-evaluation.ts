@@ -57,6 +57,8 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
   readonly #options: EvaluationOptions;
   readonly #inputs: ScriptInputs;
   readonly #seed = Math.floor(Math.random() * 2 ** 31);
+  /** The same in each run of an attempt, so that the script asks for the same keys and members. */
+  #clock: { readonly nowMs: number; readonly timeUs: number } | undefined;
   /** Its result from a chain, which holds for that view only. */
   #ahead: { readonly view: KeyView; readonly result: Ended } | undefined;
   /** Whether a chain has ended before this script. It then travels alone, so it is sent in vain only once. */
@@ -139,10 +141,12 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
     const { script, isReadOnly, names } = this.#options;
     const { session, services } = this.context;
     const words = this.#call.args.slice(3).map((word) => word.toString("latin1"));
+    if (this.#clock?.nowMs !== nowMs) this.#clock = { nowMs, timeUs: services.scripts.nextTimeUs(nowMs) };
     const run = {
       ...inputs,
+      ...this.#clock,
       ...{ keys: words.slice(0, names.length), args: words.slice(names.length), seed: this.#seed },
-      ...{ isReadOnly, nowMs, valueBytesMax: services.valueBytesMax, isCluster: services.isCluster },
+      ...{ isReadOnly, valueBytesMax: services.valueBytesMax, isCluster: services.isCluster },
       ...{ access: session.access, protocol: session.protocol, database: this.#call.request.database },
     };
     return { ...script, run };

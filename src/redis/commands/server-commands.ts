@@ -220,7 +220,7 @@ const wait: Handler = (call, { services }) => {
 export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
   ...{ info, wait },
   role: () => ["master", 0, []],
-  time: (_call, { services }) => timeReply(services.wallMs()),
+  time: (_call, { services }) => timeReply(Math.floor(services.wallMs() * 1000)),
   "config|get": configGet,
   "config|resetstat": resetStat,
   "config|set": configSet,

@@ -129,8 +129,7 @@ export type Reply =
 export type Protocol = 2 | 3;
 
 /** The reply to TIME: Unix seconds, and the microseconds within that second. */
-export function timeReply(nowMs: number): Reply {
-  const microseconds = Math.floor(nowMs * 1000);
+export function timeReply(microseconds: number): Reply {
   const seconds = Math.floor(microseconds / 1_000_000);
   return [String(seconds), String(microseconds - seconds * 1_000_000)];
 }

@@ -169,7 +169,7 @@ export class RedisCallExecutor {
       case "ping":
         return request.length === 1 ? PONG : request.at(1);
       case "time":
-        return timeReply(this.#run.nowMs);
+        return timeReply(this.#run.timeUs);
       case "select":
         return this.#select(request.text(1));
       case "keys":

@@ -61,6 +61,7 @@ export class ScriptRunner {
   #progress = newProgress();
   #posted = 0;
   #lastId = 0;
+  #lastTimeUs = 0;
   #isUp = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -78,6 +79,17 @@ export class ScriptRunner {
       if (this.#jobs.push({ job: numbered, terminations: 0, settle }) === 1)
         queueMicrotask(() => this.#post());
     });
+  }
+
+  /**
+   * A time for the next script, in Unix microseconds. The scripts of one commit share `nowMs`, but each needs
+   * its own TIME: rate limiters name a request by it. It goes back only if the clock does, by over a second.
+   */
+  nextTimeUs(nowMs: number): number {
+    const nowUs = Math.floor(nowMs * 1000);
+    const isAhead = this.#lastTimeUs >= nowUs && this.#lastTimeUs < nowUs + 1_000_000;
+    this.#lastTimeUs = isAhead ? this.#lastTimeUs + 1 : nowUs;
+    return this.#lastTimeUs;
   }
 
   /** Terminates the running script (SCRIPT KILL). Returns false if no script is running. */

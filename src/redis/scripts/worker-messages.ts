@@ -48,6 +48,8 @@ export interface ScriptRun {
   /** This node's subscriber counts for the channels that the script has used, by {@link receiversKey}. */
   readonly receivers: ReadonlyMap<string, number>;
   readonly nowMs: number;
+  /** What TIME returns: see `ScriptRunner.nextTimeUs`. */
+  readonly timeUs: number;
   /** Random seed, so that a repeated run draws the same numbers. */
   readonly seed: number;
   readonly valueBytesMax: number;

@@ -158,7 +158,11 @@ export class SimulatedConnections {
     const nothing = () => {};
     const services = {
       ...{ keyspace: this.keyspace, edits: new EditQueue(), counters: newCounters(), store: nothing },
-      ...{ scripts: { run }, scriptCache: new ScriptCache(nothing), statistics: new CommandStatistics() },
+      ...{
+        scripts: { run, nextTimeUs: () => 0 },
+        scriptCache: new ScriptCache(nothing),
+        statistics: new CommandStatistics(),
+      },
       ...{ valueBytesMax: BYTES_MAX, wallMs: () => WALL_MS, onBug: console.error },
       ...{ isUnordered, reservations: new ReadReservations(this.keyspace) },
       isLoading: () => false,

@@ -22,7 +22,7 @@ test("ScriptRunner finishes a script that reads and deletes as many keys as a sc
     source: SUM,
     run: {
       ...{ entries, existing: new Map(), pages: new Map(), receivers: new Map() },
-      ...{ keys, args: [], isReadOnly: false, nowMs: 0, valueBytesMax: 1, seed: 1 },
+      ...{ keys, args: [], isReadOnly: false, nowMs: 0, timeUs: 0, valueBytesMax: 1, seed: 1 },
       ...{ access: undefined, protocol: 2, database: 0, isCluster: false },
     },
   });

@@ -50,6 +50,28 @@ test("A script that lists keys sees those of the scripts before it in a pipeline
   expect(replies).toBe(`${"$-1\r\n".repeat(3)}:3\r\n`);
 });
 
+test.each([
+  ["one key", 1],
+  ["two keys", 2],
+])(
+  "A limiter that logs requests by TIME admits only its limit from a pipeline on %s",
+  async (_, keyCount) => {
+    const script = `local time = redis.call("time")
+local now = time[1] .. string.format("%06d", time[2])
+if redis.call("zcard", KEYS[1]) >= 10 then return 0 end
+redis.call("zadd", KEYS[1], now, now)
+return redis.call("expire", KEYS[1], 100)`;
+    const keyAt = (index: number) => `{log}${keyCount}:${index % keyCount}`;
+
+    const replies = await send(
+      await dial(node),
+      ...Array.from({ length: 100 }, (_, index) => ["eval", script, "1", keyAt(index)]),
+    );
+
+    expect(replies).toBe(":1\r\n".repeat(10 * keyCount) + ":0\r\n".repeat(100 - 10 * keyCount));
+  },
+);
+
 test("Only the writes of a backlog that exceed a full quota answer OOM", async () => {
   const redis = await dial(node);
   for (const size of [100_000, 2_000]) {

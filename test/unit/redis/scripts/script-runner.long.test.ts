@@ -8,7 +8,7 @@ const BACKTRACKING = "return string.find(string.rep('a', 50000), string.rep('.-'
 function jobOf(name: string, source: string): Omit<ScriptJob, "id"> {
   const run = {
     ...{ entries: new Map(), existing: new Map(), pages: new Map(), receivers: new Map() },
-    ...{ keys: [], args: [], isReadOnly: true, nowMs: 0, valueBytesMax: 1, seed: 1 },
+    ...{ keys: [], args: [], isReadOnly: true, nowMs: 0, timeUs: 0, valueBytesMax: 1, seed: 1 },
     ...{ access: undefined, protocol: 2 as const, database: 0, isCluster: false },
   };
   return { sha: name.repeat(40), source, run };
