@@ -3,7 +3,8 @@
 //
 // Each lookup runs as a trial, whose reply counts once all before it have counted. If one of those shows a
 // write that may have begun after its start (`atomic/snapshot-read.ts`), the later trials run again. Making
-// them wait instead would cost a round trip for each read.
+// them wait instead would cost a round trip for each read. So would a key that changes during each trial,
+// which is therefore reserved for the lookups that wait.
 
 import { monotonicMs } from "../../io/time/clock.ts";
 import { isNewWrite, knownVersion } from "../atomic/snapshot-read.ts";
@@ -14,6 +15,8 @@ import type { SharedLookups } from "./shared-lookups.ts";
 
 /** The trials that start again at once. Each reply allows one more, so a busy key wastes few reads. */
 const RESTARTED_MAX = 128;
+/** From this many trials of one lookup on, the connection is falling behind, and may hold up writers. */
+const BUSY_TRIALS_MIN = 4;
 
 interface Lookup {
   readonly call: Call;
@@ -23,6 +26,9 @@ interface Lookup {
   /** A version of its key that was written before the trial began; `undefined` if the trial ended at once. */
   known: number | undefined;
   sinceMs: number;
+  trialCount: number;
+  /** Ends the reservation of its key. */
+  release?: () => void;
 }
 
 /** The lookups of one connection, in the order sent. Its running requests bound them. */
@@ -45,7 +51,14 @@ export class LookupSequence {
   /** Gives a call that reads through the shared lookups its place, before it starts. */
   add(call: Call): void {
     if (this.#context.services.isUnordered) return;
-    this.#queue.push({ call, handler: undefined, trial: undefined, known: undefined, sinceMs: 0 });
+    this.#queue.push({
+      call,
+      handler: undefined,
+      trial: undefined,
+      known: undefined,
+      sinceMs: 0,
+      trialCount: 0,
+    });
   }
 
   start(call: Call, handler: Handler): void {
@@ -83,6 +96,7 @@ export class LookupSequence {
     lookup.trial = new Call(call.spec, call.request, call.keyspace, this);
     this.#run(handler!, lookup.trial, call); // it has started
     lookup.known = undefined;
+    lookup.trialCount++;
     if (lookup.trial.isDone) return;
     lookup.known = knownVersion(call, call.key(1), this.#context);
     lookup.sinceMs = monotonicMs();
@@ -94,23 +108,33 @@ export class LookupSequence {
     this.#lookups.reader = undefined;
   }
 
-  #count({ call, trial, known, sinceMs }: Lookup): void {
+  #count({ call, trial, known, sinceMs, trialCount, release }: Lookup): void {
     const { stamp, hasReadAgain, valueBytes, reply } = trial!;
     if (this.#hasShownCommit && stamp?.heldBy === "undecided") {
       this.#restart();
       return;
     }
     this.#queue.shift();
+    release?.();
     this.#started--;
     this.#startedMax++;
     call.valueBytes = valueBytes;
     call.done(reply!);
     if (this.#started === 0 || known === undefined) return;
     const pass = { tookMs: monotonicMs() - sinceMs, wallMs: this.#context.services.wallMs() };
-    if (hasReadAgain || (stamp !== undefined && isNewWrite(stamp, known, pass))) this.#restart();
+    const isNew = stamp !== undefined && isNewWrite(stamp, known, pass);
+    if (isNew && trialCount >= BUSY_TRIALS_MIN) this.#reserve(call);
+    if (isNew || hasReadAgain) this.#restart();
     else
       this.#hasShownCommit ||=
         stamp === undefined || (stamp.heldBy === "transaction" && stamp.heldVersion !== known);
+  }
+
+  /** Reserves the call's key until its last waiting lookup has counted. */
+  #reserve(call: Call): void {
+    const same = this.#queue.filter((each) => each.call.request.at(1).equals(call.request.at(1)));
+    if (same.length > 0 && same.every(({ release }) => release === undefined))
+      same.at(-1)!.release = this.#context.services.reservations.add([call.key(1)]);
   }
 
   #restart(): void {
