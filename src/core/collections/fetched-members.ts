@@ -19,6 +19,12 @@ const FETCH_MEMBERS = 64;
 const MEMBER_BYTES = 128;
 /** The whole collection is fetched once its parts have cost this many times as much as that would. */
 const EFFORT_FACTOR = 4;
+/**
+ * It is also fetched after this many round trips, and one more for each `TRIP_MEMBERS`. On a busy key, a
+ * transaction with more of them would outlast its reservation in every attempt.
+ */
+const TRIPS_MIN = 16;
+const TRIP_MEMBERS = 2_048;
 
 /** Plain data, so that it can be sent to the thread of scripts. It only grows. */
 export interface Fetched {
@@ -43,6 +49,7 @@ export class FetchedMembers {
   readonly #lackingResults = new Map<string, Selection>();
   /** The work so far, as a number of members. */
   #effort = 0;
+  #trips = 0;
 
   constructor(data: Fetched) {
     this.data = data;
@@ -83,19 +90,24 @@ export class FetchedMembers {
     if (this.#needsWhole()) this.misses++;
   }
 
+  /** Counts a round trip that fetches for only one command. */
+  countTrip(): void {
+    this.#trips++;
+  }
+
   /** Returns what the questions since the last call have lacked. All members are in one selection. */
   takeLacking(): Lacking {
     const members = [...this.#lackingMembers.values()];
     const selections = [...this.#lackingResults.values()];
     this.#lackingMembers.clear();
     this.#lackingResults.clear();
+    this.#effort += FETCH_MEMBERS * (selections.length + Math.min(1, members.length));
     if (this.#needsWhole()) return "whole";
     return members.length === 0 ? selections : [byMembers(members), ...selections];
   }
 
   /** Keeps `result`, the encoded answer to one of the selections that {@link takeLacking} has returned. */
   add(selection: Selection, result: Uint8Array): void {
-    this.#effort += FETCH_MEMBERS;
     if (selection.type !== "members") {
       this.data.results.set(this.#nameOf(selection), result);
       return;
@@ -109,7 +121,8 @@ export class FetchedMembers {
 
   #needsWhole(): boolean {
     const { count, byteLength } = this.data.header;
-    return this.#effort > EFFORT_FACTOR * (count + byteLength / MEMBER_BYTES);
+    const members = count + byteLength / MEMBER_BYTES;
+    return this.#effort > EFFORT_FACTOR * members || this.#trips > TRIPS_MIN + members / TRIP_MEMBERS;
   }
 
   #nameOf(selection: Selection): string {

@@ -57,11 +57,11 @@ export class PartialCollection {
     return selected;
   }
 
-  /** Notes the members that a later call will name, so that they are fetched together with others. */
+  /** Notes the members that a later call will need, so that they are fetched together with others. */
   expect(call: Selection | CollectionEdit): void {
-    if (this.#changed instanceof ChangedList) return;
-    if (call.type === "edit") this.select(byMembers(membersOf(call)));
-    else if (call.type === "members") this.select({ ...call, start: 0 });
+    if (call.type === "edit") {
+      if (this.#changed instanceof ChangedMembers) this.select(byMembers(membersOf(call)));
+    } else if (call.type !== "random") this.select(call);
   }
 
   /** Applies a valid edit for this kind of collection. Returns `undefined` if stored members are lacking. */

@@ -226,7 +226,9 @@ export class KeyView implements Keyspace {
       waiter.settle(NOT_FOUND);
       return;
     }
-    const lacking = this.drafts.partial.get(key)!.collection.stored.takeLacking();
+    const { stored } = this.drafts.partial.get(key)!.collection;
+    stored.countTrip();
+    const lacking = stored.takeLacking();
     void this.fetchLacking(key, lacking).then((failure) => (failure ? waiter.settle(failure) : repeat()));
   }
 

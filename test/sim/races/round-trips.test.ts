@@ -1,0 +1,60 @@
+// Reads of busy keys through a Redis port whose node has no copy of them, counted in round trips.
+
+import { expect, test } from "vitest";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { send } from "../../support/redis-words.ts";
+import { enter } from "../virtual/runtime.ts";
+import { RaceCluster } from "./cluster.ts";
+
+const ROUND_TRIP_MS = 1;
+const hashes = await loadHashes();
+
+type Commands = readonly (readonly string[])[];
+
+const times = <T>(length: number, make: (index: number) => T): T[] =>
+  Array.from({ length }, (_, index) => make(index));
+
+async function start() {
+  const cluster = await RaceCluster.start({ write: "quorum", replicas: 3, ahead: "r1", seed: 1 }, { hashes });
+  const [reader] = cluster.callers;
+  // The replicas are close to each other, so a busy key changes during each read.
+  cluster.world.network.slowDown(cluster.node("out").id, ROUND_TRIP_MS / 2);
+  const tripsOf = async (commands: Commands): Promise<number> => {
+    const sinceMs = cluster.world.nowMs;
+    expect(await cluster.perform(reader, () => send(reader.connections.out, ...commands))).not.toMatch(/^-/m);
+    return (cluster.world.nowMs - sinceMs) / ROUND_TRIP_MS;
+  };
+  return { cluster, tripsOf, key: `${cluster.nextPrefix()}a` };
+}
+
+test("A pipeline of 200 reads of a busy counter, between others, takes no round trip for each", async () => {
+  const { cluster, tripsOf, key } = await start();
+  let [isOver, writes] = [false, 0];
+  for (const { process, connections } of cluster.callers)
+    void enter(process, async () => {
+      for (; !isOver; writes++) await send(connections.r1, ["incr", key]);
+    });
+  await cluster.wait(1);
+
+  const trips = await tripsOf(times(400, (index) => ["get", index % 2 === 0 ? key : `other${index}`]));
+  const writesBefore = writes;
+  await cluster.wait(5);
+  isOver = true;
+
+  expect(trips).toBeLessThan(25);
+  expect(writes).toBeGreaterThan(writesBefore);
+});
+
+test.each([
+  ["ZREVRANK", 10, (index: number) => ["zrevrank", `member-${index * 7}`]],
+  ["ZCOUNT", 10, (index: number) => ["zcount", String(index), String(index * 7)]],
+  ["SPOP", 40, () => ["spop"]],
+])("A MULTI of 100 %s on a large collection takes under %i round trips", async (name, tripsMax, wordsOf) => {
+  const { tripsOf, key } = await start();
+  const members = times(10_000, (index) => [String(index), `member-${index}`]).flat();
+  await tripsOf([[name === "SPOP" ? "sadd" : "zadd", key, ...members]]);
+
+  const commands = times(100, (index) => wordsOf(index).toSpliced(1, 0, key));
+
+  expect(await tripsOf([["multi"], ...commands, ["exec"]])).toBeLessThan(tripsMax);
+});
