@@ -60,6 +60,8 @@ export class SlotCopy {
   isLarge = false;
   /** Whether a received entry could not be stored yet. */
   isRefused = false;
+  /** Whether a delta did not apply. The slot is then pulled as if this node held none of it. */
+  needsWhole = false;
   partial: PartialSlot | undefined = undefined;
 
   constructor(slot: Slot) {
@@ -77,6 +79,7 @@ export class SlotCopy {
     this.isListed = false;
     this.isLarge = false;
     this.isRefused = false;
+    this.needsWhole = false;
     this.partial = undefined;
   }
 }

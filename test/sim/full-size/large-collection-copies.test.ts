@@ -1,16 +1,18 @@
 // A replica catches up with a busy collection whose whole copy takes longer than any write may.
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { slotOfKey } from "../../../src/base/hashing/hash.ts";
 import { utf8Bytes } from "../../../src/base/text/utf8.ts";
 import { headerOf, NO_PAYLOAD, packRecords } from "../../../src/core/collections/collection-format.ts";
 import { OUTLINE } from "../../../src/core/collections/selection.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
+import { HintedHandoff } from "../../../src/core/repair/hinted-handoff.ts";
 import { EVICTED_LAST_HEADER } from "../../../src/core/shared/entry-metadata.ts";
+import { packDelta, patchOfDelta } from "../../../src/core/store/patch-history.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { createDirectClient } from "../world/subjects.ts";
-import { World } from "../world/world.ts";
+import { World, type WorldOptions } from "../world/world.ts";
 
 const hashes = await loadHashes();
 const KEY = "index";
@@ -22,9 +24,14 @@ const MEGABITS_PER_SECOND = 5;
 const IDS = ["n1", "n2", "n3", "n4"];
 
 /** A cluster of three nodes with the collection, to which a client adds a member every 10 ms. */
-function startBusyCluster(metadata: Uint8Array | undefined) {
+function startBusyCluster(metadata: Uint8Array | undefined, more: Partial<WorldOptions> = {}) {
   const options = { seed: 1, hashes, codecEvery: 16, storeBytesMax: 64 << 20, hasDefaultReaders: false };
-  const world = new World({ ...options, createClient: createDirectClient, network: { tailChance: 0 } });
+  const world = new World({
+    ...options,
+    ...more,
+    createClient: createDirectClient,
+    network: { tailChance: 0 },
+  });
   world.bootCluster(3);
   const client = world.startClient("c1");
   world.run(2_000);
@@ -134,6 +141,33 @@ describe.each([
     expect(counts).toMatchObject({ failed: 0, wholeCopies });
     expect(sizes()).toEqual([counts.added, counts.added, counts.added]);
   });
+});
+
+test("A replica with an old snapshot and no hints pulls the whole collection when it refuses a delta", () => {
+  const { world, write, replicas } = startBusyCluster(undefined, { snapshotEveryMs: 1_000 });
+  using _noRoom = vi.spyOn(HintedHandoff.prototype, "tryAdd").mockReturnValue(false);
+  const [first, lagging] = replicas();
+  const versionAt = (id: string) => world.node(id).store!.head(SLOT, KEY)!.version;
+  let refusedCount = 0;
+  // Without its patches, a delta does not lead to its entry.
+  const spoil = (delta: Uint8Array) => packDelta(patchOfDelta(delta).base);
+  const spoilDeltas = (message: Message): void => {
+    if (message.kind === "decide" && message.patch) Object.assign(message, { patch: spoil(message.patch) });
+    for (const each of (message.kind === "pulledSlots" && message.deltas) || []) {
+      Object.assign(each, { delta: spoil(each.delta) });
+      refusedCount++;
+    }
+  };
+
+  world.run(2_000);
+  world.crash(lagging!);
+  write(500);
+  world.run(2_000);
+  world.onSent = spoilDeltas;
+  world.restart(lagging!);
+  world.run(10_000);
+
+  expect([refusedCount, versionAt(lagging!)]).toEqual([1, versionAt(first!)]);
 });
 
 test("A collection keeps the limit of a value until the last node of the previous release is upgraded", () => {
