@@ -75,7 +75,7 @@ function someEntry(key: string, index: number, expiresAt: number): Entry {
 
 /** Returns a store with room for `HELD` entries, plus a few percent to spare. */
 function fullStore(expiresAt = 0): Store {
-  const store = new SegmentStore({ bytesMax: HELD * 190 }, hashes);
+  const store = new SegmentStore({ bytesMax: HELD * 200 }, hashes);
   for (const [index, { key, slot }] of held.entries()) {
     store.merge(slot, someEntry(key, index, expiresAt === 0 ? 0 : expiresAt + index), WALL_MS);
   }
