@@ -23,6 +23,11 @@ const ROUNDS_MAX = 64;
 const ATTEMPTED_KEYS_MAX = 300_000;
 const ROUNDS_WITHOUT_PAUSE = 2;
 const PAUSE_MS_MAX = 32;
+/**
+ * Large collections are fetched whole after this many attempts in a row saw one change between its parts. A
+ * writer gets fewer, because each may have outlasted a reservation that held up other writers.
+ */
+const TORN_MAX = { reader: 6, writer: 3 };
 /** Maximum transactions and scripts in one group commit, and the time limit for adding more to it. */
 const BATCH_MAX = 256;
 const BATCH_MS_MAX = 5;
@@ -77,6 +82,8 @@ class GroupCommit {
   #used: readonly string[] = [];
   /** The keys to reserve before each attempt, once an attempt has conflicted. */
   #contended: readonly string[] = [];
+  /** Whether it saw a key change between two reads. It may then have ended before its writes. */
+  #isTorn = false;
   /** Each ends reservations of attempts that only read. */
   readonly #releases: (() => void)[] = [];
 
@@ -107,7 +114,8 @@ class GroupCommit {
     const group = new GroupDelete(atomic.keyspace);
     // Only a job that runs alone may give up atomicity.
     const groupDelete = (): GroupDelete | undefined => (this.#count === 1 ? group : undefined);
-    let attemptMs = 0;
+    const mayWrite = this.#keys.length > 0;
+    let [attemptMs, tornCount] = [0, 0];
     for (let round = 0; round < ROUNDS_MAX && round * this.#used.length < ATTEMPTED_KEYS_MAX; round++) {
       // A reservation does not help against another transaction that is waiting for its decision. That may
       // take as long as this one.
@@ -115,9 +123,11 @@ class GroupCommit {
       if (round > ROUNDS_WITHOUT_PAUSE) await sleep(Math.random() * pauseMs);
       const reserved = this.#contended.length === 0 ? [] : await reserve(keyspace, this.#contended);
       const sinceMs = monotonicMs();
+      const readsWhole = tornCount >= TORN_MAX[mayWrite ? "writer" : "reader"];
       const outcome = await attempt(
         {
           ...atomic,
+          readsWhole,
           keyspace: this.#guardForAll(atomic.keyspace),
           run: (view, context) => this.#run(view, context),
         },
@@ -135,7 +145,9 @@ class GroupCommit {
       if (group.hasBegun && outcome.kind === "failed")
         return { kind: "failed", failure: asMaybeApplied(outcome.failure) };
       if (outcome.kind !== "conflict") return outcome;
-      if (this.#written.length > 0) this.#contended = this.#used;
+      if (!readsWhole) tornCount = this.#isTorn ? tornCount + 1 : 0;
+      // A reservation for a read would hold up this commit too.
+      if (this.#written.length > 0 || (this.#isTorn && mayWrite)) this.#contended = this.#used;
       else if (round > 0 && outcome.keys.length > 0) this.#releases.push(reservations.add(outcome.keys));
     }
     return { kind: "busy" };
@@ -166,6 +178,7 @@ class GroupCommit {
     }
     // Fail the whole batch now, so that its other jobs do not each repeat a failed read.
     if (view.failure !== undefined) this.#count = jobs.length;
+    this.#isTorn = view.isTorn;
     this.#written = [...view.writeSet.keys()];
     this.#used = [...new Set([...this.#written, ...view.observed.keys()])];
     return results;

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { send } from "../../support/redis-words.ts";
 import { enter } from "../virtual/runtime.ts";
+import { setTimeout } from "../virtual/timers.ts";
 import { RaceCluster } from "./cluster.ts";
 
 const ROUND_TRIP_MS = 1;
@@ -57,4 +58,23 @@ test.each([
   const commands = times(100, (index) => wordsOf(index).toSpliced(1, 0, key));
 
   expect(await tripsOf([["multi"], ...commands, ["exec"]])).toBeLessThan(tripsMax);
+});
+
+test("A MULTI of 100 SPOP on a busy set commits when its round trips outlast a reservation", async () => {
+  const { cluster, tripsOf, key } = await start();
+  await tripsOf([["sadd", key, ...times(20_000, (index) => `member-${index}`)]]);
+  cluster.world.network.slowDown(cluster.node("out").id, 5);
+  const [, { process, connections }] = cluster.callers;
+  let isOver = false;
+  void enter(process, async () => {
+    for (let count = 0; !isOver; count++) {
+      await send(connections.r1, ["sadd", key, `new-${count}`]);
+      await new Promise<void>((resolve) => setTimeout(resolve, 5));
+    }
+  });
+
+  const trips = await tripsOf([["multi"], ...times(100, () => ["spop", key]), ["exec"]]);
+  isOver = true;
+
+  expect(trips * ROUND_TRIP_MS).toBeLessThan(1_000);
 });

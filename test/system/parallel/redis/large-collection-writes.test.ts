@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { Prng } from "../../../../src/base/hashing/prng.ts";
 import type { EmbeddedNode } from "../../../../src/index.ts";
 import { CoreKeyspace } from "../../../../src/redis/keyspace/keyspace.ts";
+import { ReadReservations } from "../../../../src/redis/keyspace/read-reservations.ts";
 import { ScriptRunner } from "../../../../src/redis/scripts/script-runner.ts";
 import type { RawRedis } from "../../../support/raw-redis.ts";
 import {
@@ -175,6 +176,28 @@ return redis.call("zrange", KEYS[1], -1, -1)`;
     true,
     true,
   ]);
+});
+
+test("a script whose large set changes between its reads takes no reservation that holds up its own commit", async () => {
+  const [redis, rival] = [await dial(nodes[0]!), await dial(nodes[1]!)];
+  await run(redis, "torn", FILLS.set);
+  const { run: runScript } = ScriptRunner.prototype;
+  let changes = 0;
+  vi.spyOn(ScriptRunner.prototype, "run").mockImplementation(async function (this: ScriptRunner, job) {
+    if (job.run !== undefined && changes++ < 2) await send(rival, ["sadd", "torn", `new-${changes}`]);
+    return runScript.call(this, job);
+  });
+  const reserveForRead = vi.spyOn(ReadReservations.prototype, "add");
+
+  const reply = await send(redis, [
+    "eval",
+    "return redis.call('srem', KEYS[1], ARGV[1])",
+    "1",
+    "torn",
+    MEMBERS[0]!,
+  ]);
+
+  expect([reply, changes > 3, reserveForRead.mock.calls]).toEqual([":1\r\n", true, []]);
 });
 
 test("a MULTI of many keys commits more than twice the largest value", async () => {
