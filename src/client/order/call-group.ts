@@ -1,6 +1,8 @@
 // The calls of a key wait for each other, so a popular key would get one write per round trip. Instead, the
 // write whose turn has come takes the calls behind it along, as one list (`core/write/apply-list.ts`). They
 // take effect at one instant, so their order holds for other clients too.
+//
+// Plain sets need no list, which takes a proposal: the last one stands for all, and may take the fast path.
 
 import type { Grants } from "../../base/connection/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -48,8 +50,7 @@ export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | unde
   const { driver, isClear, deadlineOf } = ports;
   if (!first.isWrite) return undefined;
   const isUpgraded = driver.core.allSpeak(PROTOCOL_3);
-  if (!isUpgraded && !driver.core.firstReplicaSpeaks(first.ticket.key, PROTOCOL_3, driver.nowMs()))
-    return undefined;
+  const mayList = isUpgraded || driver.core.firstReplicaSpeaks(first.ticket.key, PROTOCOL_3, driver.nowMs());
   const strength = strengthOf(first, driver);
   const calls: OrderedCall[] = [];
   const listed: ListedCall[] = [];
@@ -59,6 +60,7 @@ export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | unde
     const own = listedOf(next, driver.grants);
     const ownStrength = next.isWrite ? strengthOf(next, driver) : strength;
     if (own === undefined || ownStrength > strength || (next !== first && !isClear(next, []))) break;
+    if (!mayList && !isPlainSet(own)) break;
     // A list with a delete ends by that call's deadline: later it could remove what followed the error.
     if (isRemoval(next.step)) endMs = Math.min(endMs, deadlineOf(next));
     // A weaker write may succeed where the first cannot, and must then have its time.
@@ -73,7 +75,8 @@ export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | unde
     listed.push(own);
   }
   const usualMin = isPlainSet(listed[0]) || listed.every(isCounting) ? 2 : MIXED_CALLS_MIN;
-  if (calls.length < (isUpgraded ? usualMin : UPGRADE_CALLS_MIN)) return undefined;
+  if (calls.length < (isUpgraded || listed.every(isPlainSet) ? usualMin : UPGRADE_CALLS_MIN))
+    return undefined;
   return { calls, run: () => send(listed, calls, ports) };
 }
 
@@ -111,10 +114,14 @@ async function send(
   const tags = (): Promise<EntryTags> =>
     (driver.call(head, limits()) as Promise<GetReply>).then(tagsIn, () => undefined);
   const sent = listed.slice(0, endFor(undefined) && endFor(await tags()));
+  const write = WRITE_MODES[strengthOf(first, driver)];
+  if (sent.every(isPlainSet)) {
+    const written = await driver.call({ kind: "write", key, change: sent.at(-1)!.change!, write }, limits());
+    return sent.map(() => written);
+  }
   const trimmed = new TrimmedList();
   for (const call of sent) trimmed.add(call);
   const change = { type: "list", calls: trimmed.calls } as const;
-  const write = WRITE_MODES[strengthOf(first, driver)];
   const reply = await driver.call({ kind: "write", key, change, write }, limits());
   const results = reply.kind === "written" && reply.results ? parseResults(reply.results, sent) : undefined;
   if (results === undefined)
