@@ -3,7 +3,7 @@
 
 import { assertNever } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import { asciiText, utf8Bytes } from "../../base/text/utf8.ts";
+import { readUtf8, utf8Bytes } from "../../base/text/utf8.ts";
 import {
   type Change,
   type Entry,
@@ -17,13 +17,14 @@ import {
 import { TOO_MANY_TAGS, withTagsOf } from "../shared/entry-attributes.ts";
 import {
   asPinned,
-  bareValue,
+  bareFormatOf,
   dataVersionOf,
   EVICTED_LAST_HEADER,
   hasMetadata,
   isLock,
   isNegativeOrPlaceholder,
   keptUntil,
+  metadataBytesOf,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
 import { bucketsIn, contentOf } from "../shared/stored-buckets.ts";
@@ -236,9 +237,11 @@ function isRecorded({ type }: Change): boolean {
  * have no number type and set counters as text. The text must be canonical: "10", not "010" or "1e1".
  */
 export function numberIn(entry: Pick<Entry, "value" | "format">): number | undefined {
-  const { format, value } = bareValue({ format: entry.format, value: entry.value });
-  if (format === VALUE_FORMAT.msgpack || value === undefined || value.length > 32) return undefined;
-  const text = asciiText(value);
+  const { value } = entry;
+  const format = bareFormatOf(entry);
+  const start = metadataBytesOf(entry);
+  if (format === VALUE_FORMAT.msgpack || value === undefined || value.length - start > 32) return undefined;
+  const text = readUtf8(value, start, value.length);
   const number = Number(text);
   if (!Number.isFinite(number)) return undefined;
   return format === VALUE_FORMAT.number || String(number) === text ? number : undefined;
