@@ -228,7 +228,9 @@ class Program {
         const [actual, expected] = call(handle as unknown as Handle, members, [this.#prng.pick(MEMBERS)!, n]);
         if (entry.kind !== kind) return [actual, WRONG_TYPE];
         if (members.size === 0) this.#model.delete(key);
-        else this.#model.set(key, entry);
+        else if (COLLECTION_READS.includes(name) || keep.tags.every((tag) => entry.tags.includes(tag)))
+          this.#model.set(key, entry);
+        else this.#model.set(key, { ...entry, tags: [...new Set([...keep.tags, ...entry.tags])] });
         return [actual, expected];
       };
       return [`${kind}.${name}`, made];
@@ -331,6 +333,9 @@ const ranked = (members: Map<string, number>) =>
   [...members]
     .sort(([a, x], [b, y]) => x - y || a.localeCompare(b))
     .map(([member, score]) => ({ member, score }));
+
+/** Every other call adds the handle's tags. */
+const COLLECTION_READS = ["size", "get", "getAll", "has", "members", "score", "range", "rank"];
 
 const COMMON_CALLS: Record<string, CollectionCall> = {
   delete: (handle, members, [member]) => [handle.delete!(member), Number(members.delete(member))],
