@@ -6,9 +6,11 @@
 //    conflict nor the limit of one command becomes the error of another.
 // 2. Batches with a common key form a group and share their commits. While it runs, even a single write of
 //    one of its keys joins it, so the writes of this node do not make it conflict.
-// 3. After a conflict, the groups of all nodes take turns. After one during a turn, they also reserve their
-//    keys against single writes. That only saves attempts: the commit still checks what was read.
+// 3. Groups with a key of a batch that has conflicted take turns, across all nodes. After a conflict during a
+//    turn, they also reserve their keys against single writes. That only saves attempts: the commit still
+//    checks what was read.
 
+import { RecentMap } from "../../base/structures/recent-map.ts";
 import { WHOLE_IF_SMALL } from "../../core/collections/selection.ts";
 import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
 import { storedKeyOf } from "../../io/long-redis-keys.ts";
@@ -33,6 +35,8 @@ const ATTEMPTS_MAX = 5;
 const TURN = "\0\0turn";
 /** How long a node keeps the precautions of invariant 3. Its first attempts would otherwise all be lost. */
 const PRECAUTION_MS = 1_000;
+/** Between this many keys of conflicts and twice as many are kept. A forgotten one costs an attempt. */
+const CONFLICT_KEYS_MAX = 16 * BATCH_KEYS_MAX;
 /** With more groups, single writes share their frames between nodes, so a batch must be longer to pay. */
 const GROUPS_MAX = 4;
 
@@ -52,8 +56,8 @@ export class BacklogCommits {
   /** The waiting jobs of each group, by the keys of all its jobs. A connection or a lane has one at most. */
   readonly #groups = new Map<string, Job[]>();
   #groupCount = 0;
-  /** Until when commits of several keys take turns, and reserve their keys. */
-  #turnsUntilMs = 0;
+  /** Until when commits of several keys take turns, by key, and until when those reserve their keys. */
+  readonly #turnsUntilMs = new RecentMap<string, number>(CONFLICT_KEYS_MAX);
   #reservesUntilMs = 0;
 
   constructor(services: Services, allowsPlainWrites: () => boolean) {
@@ -148,7 +152,7 @@ export class BacklogCommits {
     };
     for (let round = 0; round < ATTEMPTS_MAX; round++) {
       const nowMs = monotonicMs();
-      const takesTurn = keys.length !== 1 && nowMs < this.#turnsUntilMs;
+      const takesTurn = keys.length !== 1 && keys.some((key) => nowMs < (this.#turnsUntilMs.get(key) ?? 0));
       const reserves = takesTurn ? nowMs < this.#reservesUntilMs : round > 0;
       const turn = await reserve(keyspace, takesTurn ? [TURN] : []);
       // Only one group has the turn, so it needs no order to avoid deadlock.
@@ -160,8 +164,9 @@ export class BacklogCommits {
       const written = reserves && outcome.kind === "done" ? batchKeyspace.view?.writeSet : undefined;
       release(keyspace, [...reserved.filter((key) => !written?.has(key)), ...turn]);
       if (outcome.kind !== "conflict") return outcome;
-      if (keys.length !== 1) this.#turnsUntilMs = monotonicMs() + PRECAUTION_MS;
-      if (takesTurn) this.#reservesUntilMs = this.#turnsUntilMs;
+      const untilMs = monotonicMs() + PRECAUTION_MS;
+      if (keys.length !== 1) for (const key of keys) this.#turnsUntilMs.set(key, untilMs);
+      if (takesTurn) this.#reservesUntilMs = untilMs;
     }
     return { kind: "busy" };
   }

@@ -1,4 +1,4 @@
-// Reads of busy keys through a Redis port whose node has no copy of them, counted in round trips.
+// Commands beside busy keys through a Redis port whose node has no copy of them, counted in round trips.
 
 import { expect, test } from "vitest";
 import { loadHashes } from "../../../src/io/hashes.ts";
@@ -77,4 +77,25 @@ test("A MULTI of 100 SPOP on a busy set commits when its round trips outlast a r
   isOver = true;
 
   expect(trips * ROUND_TRIP_MS).toBeLessThan(1_000);
+});
+
+test("A pipeline of writes takes no longer while the pipelines of other keys conflict", async () => {
+  const { cluster, tripsOf, key } = await start();
+  const increments = (name: string) => times(10, (index) => ["incr", `${key}${name}${index}`]);
+  const quietTrips = await tripsOf(increments("own"));
+  const [, near, far] = cluster.callers;
+  let isOver = false;
+  for (const [process, connection] of [
+    [near.process, near.connections.r1],
+    [far.process, far.connections.out],
+  ] as const)
+    void enter(process, async () => {
+      while (!isOver) await send(connection, ...increments("shared"));
+    });
+  await cluster.wait(30);
+
+  const trips = await tripsOf(increments("own"));
+  isOver = true;
+
+  expect(trips).toBeLessThan(quietTrips + 1);
 });
