@@ -29,6 +29,11 @@ const LOST_SHARE_MAX = 1 / 4;
 const MIXED_CALLS_MIN = 4;
 /** No node of the previous release can retry a list. Beside one, only a backlog is worth that risk. */
 const UPGRADE_CALLS_MIN = 16;
+/**
+ * A burst's window may have only one call of each key, so a list fills up to this length with calls that are
+ * held back. Longer lists would save little, and other clients would wait behind a window full of them.
+ */
+const HELD_CALLS_MAX = 64;
 const TAKE: ListedCall = { read: { want: "value", select: undefined }, change: DELETE, keeping: undefined };
 
 export interface Group {
@@ -56,7 +61,8 @@ export function groupBehind(first: OrderedCall, ports: GroupPorts): Group | unde
   const listed: ListedCall[] = [];
   const trimmed = new TrimmedList();
   let [endMs, leastMs, largestBytes] = [Number.POSITIVE_INFINITY, 0, 0];
-  for (let next: OrderedCall | undefined = first; next?.ticket.isWanted; next = next.ticket.after?.call) {
+  for (let next: OrderedCall | undefined = first; next !== undefined; next = next.ticket.after?.call) {
+    if (!next.ticket.isWanted && calls.length >= HELD_CALLS_MAX) break;
     const own = listedOf(next, driver.grants);
     const ownStrength = next.isWrite ? strengthOf(next, driver) : strength;
     if (own === undefined || ownStrength > strength || (next !== first && !isClear(next, []))) break;

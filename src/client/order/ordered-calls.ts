@@ -322,6 +322,7 @@ export class OrderedCalls {
     const release = this.#driver.hold();
     for (const call of calls) {
       call.phase = "combined";
+      this.#order.want(call.ticket);
       if (isRemoval(call.step)) call.turnMs = this.#driver.nowMs();
       this.#wait(call);
     }

@@ -32,6 +32,20 @@ async function startSlowScene() {
 const sets = (cache: Cache, count = COUNT, prefix = "k") =>
   times(count, (n) => cache.set(`${prefix}${n}`, n));
 
+test.each<[string, Make]>([
+  ["set", (c, n) => c.set(`k${n % 200}`, n)],
+  ["increment", (c, n) => c.increment(`k${n % 200}`)],
+  ["hash.increment", (c, n) => c.hash(`k${n % 200}`).increment("field")],
+])("a burst of %s takes about as long as a tenth of it if it repeats 200 keys", async (_name, make) => {
+  const { own, msOf } = await startSlowScene();
+  const burstMs = (count: number) =>
+    own((cache) => msOf(() => Promise.all(times(count, (n) => make(cache, n)))));
+
+  const [shortMs, longMs] = [await burstMs(1_000), await burstMs(10_000)];
+
+  expect(longMs).toBeLessThan(2 * shortMs);
+});
+
 describe("a burst that takes longer than the timeout succeeds", () => {
   const KINDS: Record<string, Make> = {
     set: (c, n) => c.set(`k${n}`, n),
