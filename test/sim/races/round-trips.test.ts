@@ -1,4 +1,4 @@
-// Commands beside busy keys through a Redis port whose node has no copy of them, counted in round trips.
+// Redis commands on busy and deleted keys, counted in round trips. Most enter at a node without a copy.
 
 import { expect, test } from "vitest";
 import { loadHashes } from "../../../src/io/hashes.ts";
@@ -98,4 +98,20 @@ test("A pipeline of writes takes no longer while the pipelines of other keys con
   isOver = true;
 
   expect(trips).toBeLessThan(quietTrips + 1);
+});
+
+test.each([1, 2])("A MULTI that only reads takes no second attempt for a key after %i DEL", async (count) => {
+  const { cluster, key } = await start();
+  const [caller] = cluster.callers;
+  const msOf = async (...commands: Commands): Promise<number> => {
+    const sinceMs = cluster.world.nowMs;
+    await cluster.perform(caller, () => send(caller.connections.replica, ...commands));
+    return cluster.world.nowMs - sinceMs;
+  };
+  const read = [["multi"], ["get", key], ["get", `${key}2`], ["exec"]];
+  const unwrittenMs = await msOf(...read);
+  for (const words of [["set", key, "v"], ...times(count, () => ["del", key])]) await msOf(words);
+  await cluster.wait(5);
+
+  expect(await msOf(...read)).toBeLessThan(1.3 * unwrittenMs);
 });
