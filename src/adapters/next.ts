@@ -8,7 +8,7 @@
 // - stale-while-revalidate;
 // - an entry that began rendering before the revalidation, but was stored after it.
 //
-// While the cluster is unreachable, reads miss.
+// While the cluster is unreachable, reads miss, except for the build's pages without tags.
 
 import type { Cache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
@@ -17,7 +17,7 @@ import { hasDefaultTtl } from "./internal/has-default-ttl.ts";
 import { refuseOptions } from "./internal/known-options.ts";
 import { type Lifetime, NextBuild, type Page, type PageValue, tagsOf } from "./internal/next-build.ts";
 import { noteFirstUse, PAGE_TTL_MS } from "./internal/next-build-records.ts";
-import { type PrerenderedOptions, PrerenderedPages } from "./internal/next-prerendered.ts";
+import { type FoundPage, type PrerenderedOptions, PrerenderedPages } from "./internal/next-prerendered.ts";
 import { nowMs, ownTags, shortened, TagRecords } from "./internal/next-tags.ts";
 import { boundedTtl } from "./internal/ttl.ts";
 
@@ -30,8 +30,8 @@ export interface NextCacheOptions {
 
 export interface PageCacheOptions extends NextCacheOptions {
   /**
-   * Serves prerendered pages without tags or a `revalidate` period as built, even if the cache is down or may
-   * have lost a `revalidatePath`. Set it if only the build can render them, or their requests then fail.
+   * Serves prerendered pages without tags or a `revalidate` period as built, even if the cache is younger
+   * than the build and may have lost a revalidation. With `false`, they are then rendered in the background.
    * @default false
    */
   readonly keepStaticPages?: boolean | undefined;
@@ -131,6 +131,7 @@ export interface PageCacheContext {
   readonly serverDistDir?: string | undefined;
   readonly fs?: unknown;
   readonly dev?: boolean | undefined;
+  readonly _requestHeaders?: Readonly<Record<string, unknown>> | undefined;
 }
 
 interface StoredPage extends Page {
@@ -173,7 +174,7 @@ export function pageCacheHandler(
   return class extends PageCacheHandler {
     constructor(context: PageCacheContext) {
       release ??= releaseOf(opened, { prefix, keepStaticPages, report, records }, context);
-      super(opened, { prefix, report, release, records });
+      super(opened, { prefix, report, release, records }, context);
     }
   };
 }
@@ -214,43 +215,62 @@ class PageCacheHandler {
   readonly #release: Release;
   readonly #records: TagRecords;
   readonly #report: ReportFailure;
+  readonly #isRevalidation: boolean;
+  /** The prerendered pages that this request renders only because their records may be missing. */
+  readonly #unverified = new Map<string, Page>();
 
-  constructor(cache: Promise<Cache>, { prefix, report, release, records }: PageCacheHandlerParts) {
+  constructor(
+    cache: Promise<Cache>,
+    { prefix, report, release, records }: PageCacheHandlerParts,
+    context: PageCacheContext,
+  ) {
     this.#cache = cache;
     this.#prefix = prefix;
     this.#release = release;
     this.#records = records;
     this.#report = report;
+    this.#isRevalidation = release.build?.isRevalidation(context._requestHeaders) ?? false;
     release.prerendered?.records.maybeMaintain();
   }
 
   async get(key: string, context: object = {}): Promise<Page | null> {
     const { kind }: ReadContext = context;
     const prerendered = kind === "FETCH" || kind === "IMAGE" ? undefined : this.#release.prerendered;
-    const page = await this.#find(key, context, prerendered).catch((error: unknown) => {
+    const found = await this.#find(key, context, prerendered).catch((error: unknown) => {
       this.#report(error);
-      return prerendered?.getKept(key, context);
+      return prerendered?.getLocally(key, context);
     });
-    if (page === undefined) return (await prerendered?.getListed(key, context)) ?? null;
+    if (found?.isUnverified && !this.#isRevalidation) this.#unverified.set(key, found.page);
+    else this.#unverified.delete(key);
+    if (found === undefined) return (await prerendered?.getListed(key, context)) ?? null;
+    const page = found.isUnverified ? asStale(found.page) : found.page;
     if (prerendered !== undefined) this.#release.build?.setLifetime(key, page.cacheControl);
     return page;
   }
 
-  async #find(key: string, context: ReadContext, prerendered?: PrerenderedPages): Promise<Page | undefined> {
+  async #find(
+    key: string,
+    context: ReadContext,
+    prerendered?: PrerenderedPages,
+  ): Promise<FoundPage | undefined> {
     const { kind, tags = [], softTags = [] } = context;
     const kept = await (await this.#cache).get<StoredPage>(this.#nameOf(key, kind === "FETCH"));
     if (kept?.isReplacement) await prerendered?.replacedHere.add(key);
-    const page = kept === undefined ? await prerendered?.get(key, context) : pageOf(kept);
-    if (page === undefined) return undefined;
-    const allTags = [...(kept?.tags ?? tagsOf(page.value)), ...tags, ...softTags];
-    const isKept = kept === undefined && (await prerendered?.getKept(key, context)) !== undefined;
-    const state = await this.#records.stateOf(allTags, page.lastModified, { isKept });
+    const found = kept === undefined ? await prerendered?.get(key, context) : { page: pageOf(kept) };
+    if (found === undefined) return undefined;
+    const allTags = [...(kept?.tags ?? tagsOf(found.page.value)), ...tags, ...softTags];
+    const local = kept === undefined ? await prerendered?.getLocally(key, context) : undefined;
+    const state = await this.#records.stateOf(allTags, found.page.lastModified, { mayBeUnknown: !!local });
     if (state === "expired") return undefined;
-    return state === "stale" ? asStale(page) : page;
+    if (state === "unknown") return { ...local, page: found.page };
+    return state === "stale" ? { page: asStale(found.page) } : found;
   }
 
   async set(key: string, value: object | null, context: object = {}): Promise<void> {
-    await this.#store(key, value as PageValue | null, context).catch(this.#report);
+    const page = value as PageValue | null;
+    const built = this.#unverified.get(key);
+    if (built !== undefined && hasFailed(page, built)) this.#release.prerendered?.postpone(key);
+    else await this.#store(key, page, context).catch(this.#report);
   }
 
   async #store(key: string, page: PageValue | null, context: WriteContext): Promise<void> {
@@ -291,6 +311,11 @@ function asStale(page: Page): Page {
   // Cached `fetch` data may have any revalidation period. Use the earliest date, which is always stale.
   if (page.value?.kind === "FETCH") return { ...page, lastModified: Number.MIN_SAFE_INTEGER };
   return { ...page, lastModified: nowMs() - 2000, cacheControl: { ...page.cacheControl, revalidate: 1 } };
+}
+
+/** Whether a rendering gave an error status or threw, after which Next.js stores the previous value again. */
+function hasFailed(rendered: PageValue | null, previous: Page): boolean {
+  return rendered === null || rendered === previous.value || (rendered.status ?? 200) >= 400;
 }
 
 function pageOf({ lastModified, value, cacheControl }: StoredPage): Page {

@@ -25,6 +25,7 @@ const MEMORY_BYTES_MAX = 16 * 1024 * 1024;
 export interface PageValue {
   readonly kind: string;
   readonly headers?: Readonly<Record<string, unknown>> | undefined;
+  readonly status?: number | undefined;
   readonly html?: unknown;
   readonly body?: unknown;
   readonly postponed?: unknown;
@@ -52,6 +53,7 @@ interface Route {
 }
 
 interface Manifest {
+  readonly preview?: { readonly previewModeId: string };
   readonly routes?: Readonly<Record<string, Route>>;
   readonly dynamicRoutes?: Readonly<Record<string, { readonly fallback?: unknown }>>;
 }
@@ -97,9 +99,9 @@ export class NextBuild {
     return page ? { ...page, lastModified: this.renderedAt ?? page.lastModified % POSTDATED_MS } : undefined;
   }
 
-  /** Whether the page has a `revalidate` period. */
-  hasPeriod(key: string): boolean {
-    return Boolean(this.#routeOf(key)?.initialRevalidateSeconds);
+  /** Returns the page's `revalidate` period, or Infinity. */
+  periodMsOf(key: string): number {
+    return (this.#routeOf(key)?.initialRevalidateSeconds || Number.POSITIVE_INFINITY) * 1000;
   }
 
   /**
@@ -110,6 +112,12 @@ export class NextBuild {
     const name = key.includes("/$/") ? key : key.replace(/\/index$/, "") || "/";
     if (lifetime === undefined) this.#lifetimes?.delete(name);
     else this.#lifetimes?.set(name, lifetime);
+  }
+
+  /** Whether a request with these headers comes from the application's `res.revalidate()`. */
+  isRevalidation(headers: Readonly<Record<string, unknown>> = {}): boolean {
+    const token = headers["x-prerender-revalidate"];
+    return token !== undefined && token === this.#readManifest().preview?.previewModeId;
   }
 
   /** Whether the page's route allows only the paths that the build listed: `dynamicParams = false`. */

@@ -34,7 +34,7 @@ interface TagRecord {
   readonly since?: number | undefined;
 }
 
-type State = "fresh" | "stale" | "expired";
+type State = "fresh" | "stale" | "unknown" | "expired";
 type Records = ReadonlyMap<string, TagRecord | undefined>;
 
 /** Stores and checks the tag revalidation times of one Next.js application. */
@@ -53,17 +53,18 @@ export class TagRecords {
 
   /**
    * Returns the state of an entry that has these tags and was made at `timestamp`. If revalidations may be
-   * lost, it has expired, unless it is a page of the build that `keepStaticPages` keeps.
+   * lost, it has expired, unless `mayBeUnknown` leaves that case to the caller.
    */
-  async stateOf(tags: readonly string[], timestamp: number, { isKept = false } = {}): Promise<State> {
+  async stateOf(tags: readonly string[], timestamp: number, { mayBeUnknown = false } = {}): Promise<State> {
     if (tags.length === 0) return "fresh";
     const found = await this.#read(tags);
     const records = tags.flatMap((tag) => found.get(tag) ?? []);
     const now = nowMs();
     const isUnknown = records.some(({ since = 0 }) => since > timestamp);
-    if ((isUnknown && !isKept) || records.some((record) => floorOf(record, now) > timestamp))
+    if ((isUnknown && !mayBeUnknown) || records.some((record) => floorOf(record, now) > timestamp))
       return "expired";
-    return records.some(({ stale }) => stale > timestamp) ? "stale" : "fresh";
+    if (records.some(({ stale }) => stale > timestamp)) return "stale";
+    return isUnknown ? "unknown" : "fresh";
   }
 
   /** Marks all entries with these tags as stale. They may still be served for `expire` seconds. */

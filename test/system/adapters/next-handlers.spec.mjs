@@ -225,8 +225,8 @@ describe("pageCacheHandler", () => {
   });
 
   /** Writes a build with the pages "/static", "/periodic" and "/tagged", and returns a handler for it. */
-  function handlerOfBuild(client, deploymentId, { tag, ...options } = {}) {
-    return new (pageCacheHandler(client, options))(writeBuild(deploymentId, tag));
+  function handlerOfBuild(client, deploymentId, { _requestHeaders, tag, ...options } = {}) {
+    return new (pageCacheHandler(client, options))({ ...writeBuild(deploymentId, tag), _requestHeaders });
   }
 
   /** Returns the context that Next.js gives the build's handlers. */
@@ -237,15 +237,18 @@ describe("pageCacheHandler", () => {
     mkdirSync(join(folder, "server/pages"), { recursive: true });
     write("BUILD_ID", 1);
     write("required-server-files.json", { config: { deploymentId } });
-    write("prerender-manifest.json", { routes: { "/periodic": { initialRevalidateSeconds: 3600 } } });
+    write("prerender-manifest.json", {
+      routes: { "/periodic": { initialRevalidateSeconds: 3600 } },
+      preview: { previewModeId: "token" },
+    });
     for (const [page, tag] of Object.entries({ static: "_N_T_/static", periodic: "_N_T_/", tagged }))
       for (const type of ["html", "json", "meta"])
         write(`server/pages/${page}.${type}`, { headers: { "x-next-cache-tags": tag } });
     return { serverDistDir: join(folder, "server"), fs: nodeFs };
   }
-  /** Whether each page of the build is a miss. */
-  const missesOf = (handler) =>
-    Promise.all(["/static", "/periodic", "/tagged"].map(async (key) => !(await handler.get(key, PAGES))));
+  const stateOf = (page) => (!page ? "miss" : page.cacheControl?.revalidate === 1 ? "stale" : "built");
+  const statesOf = (handler) =>
+    Promise.all(["/static", "/periodic", "/tagged"].map((key) => handler.get(key, PAGES).then(stateOf)));
   const PAGES = { kind: "PAGES" };
 
   test("keeps the pages of two deploymentIds apart when their BUILD_ID is the same", async () => {
@@ -255,38 +258,70 @@ describe("pageCacheHandler", () => {
     expect(await handlerOfBuild(cache, "two").get("/other", PAGES)).toBeNull();
   });
 
-  test("misses prerendered pages in an outage, unless static ones are kept", async () => {
-    expect(await missesOf(handlerOfBuild(closed))).toEqual([true, true, true]);
-    expect(await missesOf(handlerOfBuild(closed, "", { keepStaticPages: true }))).toEqual([
-      false,
-      true,
-      true,
-    ]);
+  test("serves prerendered pages as stale in an outage, but misses those with tags", async () => {
+    expect(await statesOf(handlerOfBuild(closed))).toEqual(["stale", "stale", "miss"]);
+    const keeping = handlerOfBuild(closed, "", { keepStaticPages: true });
+    expect(await statesOf(keeping)).toEqual(["built", "stale", "miss"]);
   });
 
   test.each([
-    ["no prerendered page when the cache is older than the build", -60_000, {}, [false, false, false]],
+    ["as built when the cache is older than the build", -60_000, {}, ["built", "built", "built"]],
+    ["without tags as stale in a younger cache", 60_000, {}, ["stale", "stale", "miss"]],
     [
-      "the pages that are not kept in a younger cache",
+      "that are static as built with keepStaticPages",
       60_000,
       { keepStaticPages: true },
-      [false, true, true],
+      ["built", "stale", "miss"],
     ],
-    ["all prerendered pages in a younger cache", 60_000, {}, [true, true, true]],
-  ])("misses %s", async (prefix, afterMs, options, expected) => {
+  ])("serves prerendered pages %s", async (prefix, afterMs, options, expected) => {
     await cache.set(`${prefix}since`, Date.now() + afterMs);
     await cache.sortedSet(`${prefix}revalidated`).add("start", Date.now() + afterMs);
 
-    expect(await missesOf(handlerOfBuild(cache, undefined, { prefix, ...options }))).toEqual(expected);
+    expect(await statesOf(handlerOfBuild(cache, undefined, { prefix, ...options }))).toEqual(expected);
   });
 
-  test("misses prerendered pages when an older cache has lost its index of revalidations", async () => {
+  test("misses a prerendered page with tags when an older cache has lost its index of revalidations", async () => {
     await cache.set("no-index:since", Date.now() - 60_000);
     const handler = handlerOfBuild(cache, undefined, { prefix: "no-index:", keepStaticPages: true });
     await expect.poll(() => cache.delete("no-index:revalidated")).toBe(true);
     await new Promise((resolve) => setTimeout(resolve, 20));
 
-    expect(await missesOf(handler)).toEqual([false, true, true]);
+    expect(await statesOf(handler)).toEqual(["built", "stale", "miss"]);
+  });
+
+  async function handlerOfYoungCache(_requestHeaders) {
+    const view = cache.view(crypto.randomUUID());
+    await view.set("next:since", Date.now() + 60_000);
+    return handlerOfBuild(view, undefined, { _requestHeaders });
+  }
+
+  test.each([
+    ["finds nothing", () => null],
+    ["has the status 404", () => ({ ...PAGES, html: "missing", status: 404 })],
+    ["throws", (previous) => previous],
+  ])("keeps a built page for a minute when a rendering that nobody asked for %s", async (_, render) => {
+    const handler = await handlerOfYoungCache({ "x-prerender-revalidate": "not the token" });
+    const { value } = await handler.get("/static", PAGES);
+
+    await handler.set("/static", render(value), { cacheControl: { revalidate: 3 } });
+
+    expect(await handler.get("/static", PAGES)).toMatchObject({ value, cacheControl: undefined });
+    const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 61_000);
+    expect(stateOf(await handler.get("/static", PAGES).finally(() => clock.mockRestore()))).toBe("stale");
+  });
+
+  test.each([
+    ["res.revalidate", { "x-prerender-revalidate": "token" }, []],
+    ["revalidateTag", {}, ["_N_T_/static"]],
+  ])("replaces a built page by a 404 after %s", async (_, headers, tags) => {
+    const handler = await handlerOfYoungCache(headers);
+    await handler.get("/static", PAGES);
+    await handler.revalidateTag(tags, { expire: 3600 });
+    await handler.get("/static", PAGES);
+
+    await handler.set("/static", null);
+
+    expect(await handler.get("/static", PAGES)).toMatchObject({ value: null });
   });
 
   test("replaces a built page by a 404 when a younger cache has made the server render it", async () => {
@@ -362,7 +397,7 @@ describe("pageCacheHandler", () => {
       options.pinned ? Promise.reject(full) : view.set(key, value, options);
     const handler = handlerOfBuild(overriding(view, { set }));
 
-    expect(await missesOf(handler)).toEqual([false, false, true]);
+    expect(await statesOf(handler)).toEqual(["built", "built", "miss"]);
   });
 
   /** Dates a build's files as a copy would that is made a minute from now. */

@@ -207,17 +207,37 @@ describe("Next.js", () => {
   test.each([
     ["is down", downUrl],
     ["has been emptied", () => cache.clear().then(() => env.RINGHOLD_URL)],
-  ])("a new container serves no page as built when the cache %s", async (_, urlOf) => {
-    rmSync(join(app, ".next/server/ringhold-replaced.txt"), { force: true });
-    const built = stampIn(readFileSync(join(app, ".next/server/app/index.html"), "utf8"));
-    const server = await serve({ ...env, RINGHOLD_URL: await urlOf() });
+  ])(
+    "a restarted server renders a revalidated page again, and fails none, when the cache %s",
+    async (_, urlOf) => {
+      const server = await serve({ ...env, RINGHOLD_URL: await urlOf() });
 
-    for (let time = 0; time < 2; time++) {
-      expect(await stampAt(`${server}/built`)).toBe("server");
-      expect([undefined, built]).not.toContain(await stampAt(server));
-      expect(await stampAt(`${server}/listed/one`)).toBeDefined();
-      for (const path of BUILD_ONLY) expect((await fetch(server + path)).ok, path).toBe(false);
-      await settled(server);
-    }
-  });
+      for (let time = 0; time < 2; time++) {
+        expect(await stampAt(`${server}/built`)).toBe("server");
+        for (const path of BUILD_ONLY) expect(await stampAt(server + path), path).toBe("build");
+        expect(await stampAt(`${server}/listed/one`)).toBeDefined();
+        await settled(server);
+      }
+    },
+  );
+
+  test.each([
+    ["is down", downUrl, false],
+    ["has been emptied", () => cache.clear().then(() => env.RINGHOLD_URL), true],
+  ])(
+    "a new container renders a page with tags, and fails no static page, when the cache %s",
+    async (_, urlOf, isUp) => {
+      rmSync(join(app, ".next/server/ringhold-replaced.txt"), { force: true });
+      const built = stampIn(readFileSync(join(app, ".next/server/app/index.html"), "utf8"));
+      const server = await serve({ ...env, RINGHOLD_URL: await urlOf() });
+
+      for (let time = 0; time < 2; time++) {
+        expect([undefined, built]).not.toContain(await stampAt(server));
+        expect(await stampAt(`${server}/listed/one`)).toBeDefined();
+        for (const path of BUILD_ONLY) expect(await stampAt(server + path), path).toBe("build");
+        await settled(server);
+      }
+      if (isUp) await vi.waitFor(async () => expect(await stampAt(`${server}/built`)).toBe("server"), 30_000);
+    },
+  );
 });
