@@ -5,7 +5,7 @@
 // accepts a mock that declares another type there. Overloads must have equal type parameters, or a mock's
 // parameters get no types. The programs in `test/system/parallel/package/types` show what has to compile.
 
-import { DEFAULT_TTL_MS, GET_DEFAULT_TTL_MS } from "../base/default-ttl.ts";
+import { DEFAULT_TTL_MS, GET_DEFAULT_TTL_MS, TIMEOUT_MS } from "../base/default-ttl.ts";
 import { slotOfKey } from "../base/hashing/hash.ts";
 import { LOCK_PREFIX } from "../base/keys/lock-format.ts";
 import { TRACED_CALLS } from "../base/traced-calls.ts";
@@ -149,6 +149,7 @@ export class Cache<V = unknown> {
       },
     );
     Object.defineProperty(this, DEFAULT_TTL_MS, { value: this.#context.keep.ttlMs, configurable: true });
+    Object.defineProperty(this, TIMEOUT_MS, { value: driver.options.timeoutMs, configurable: true });
     if (this.#context.isNear) startNearCache(driver);
     const bulk = view?.shared.bulk ?? new BulkRunner(driver, this.#context.order);
     this.#shared = view?.shared ?? {

@@ -2,6 +2,7 @@
 // has already passed deletes the entry. Keys that Ringhold would reject are hashed. Such an entry stores the
 // original key with its value, so that listing can return the original key. Listing and clearing skip locks.
 
+import { TIMEOUT_MS } from "../../base/default-ttl.ts";
 import { CacheError } from "../../base/errors.ts";
 import { hasLockFields, LOCK_PREFIX } from "../../base/keys/lock-format.ts";
 import type { Cache, CacheEntry, ReadOptions, SetOptions, Ttl, ViewOptions } from "../../index.ts";
@@ -33,6 +34,12 @@ export class LibraryStore {
     this.#cache = prefix === "" ? cache : cache.view(prefix, defaults);
     this.#prefix = prefix;
     this.#fail = rethrowingReporter(cache);
+  }
+
+  /** The client's `timeout`, unless the application's proxy hides it. */
+  get timeoutMs(): number | undefined {
+    const value: unknown = Object.getOwnPropertyDescriptor(this.#cache, TIMEOUT_MS)?.value;
+    return typeof value === "number" ? value : undefined;
   }
 
   async get<T>(key: string): Promise<T | undefined> {

@@ -3,6 +3,7 @@
 
 import type { SessionData } from "express-session";
 import { type CacheEntry, CacheError } from "../../index.ts";
+import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
 import type { LibraryStore } from "./key-value-store.ts";
 import type { SessionLifetimes } from "./session-lifetimes.ts";
 import { mergeSession } from "./session-merge.ts";
@@ -10,6 +11,8 @@ import type { SessionOrigins } from "./session-origins.ts";
 
 /** Attempts of a batch, after which it fails. Each retry means that another process has saved. */
 const ATTEMPTS_MAX = 100;
+/** A waiting call's timeout passes in steps, so that a blocked event loop uses up only one of them. */
+const TIMEOUT_STEPS = 4;
 
 type Held = CacheEntry<string> | undefined;
 
@@ -49,11 +52,43 @@ export class SessionWriter {
   /** Returns false if the session that the request loaded has been destroyed, or has another generation. */
   async save(id: string, session: SessionData, generation?: string): Promise<boolean> {
     const save = { session, text: JSON.stringify(session), generation };
+    return this.#inTime(id, () => this.#save(id, save), "maybe");
+  }
+
+  /** Runs a read once the earlier saves of this session have settled, as a request need not await its own. */
+  afterSaves<T>(id: string, read: () => Promise<T>): Promise<T> {
+    return this.#inTime(id, () => this.#inTurn(id, read));
+  }
+
+  /** Deletes a session between its earlier saves and the later ones, which therefore begin a new batch. */
+  destroy(id: string): Promise<boolean> {
+    const batch = this.#batches.get(id);
+    if (batch !== undefined) this.#batches.set(id, { ...batch, waiting: [] });
+    return this.#inTime(id, () => this.#inTurn(id, () => this.#sessions.delete(id)), "maybe");
+  }
+
+  /** Counts the wait for earlier saves towards a call's timeout. A late write keeps its turn. */
+  #inTime<T>(id: string, call: () => Promise<T>, applied?: "maybe"): Promise<T> {
+    const timeoutMs = this.#batches.has(id) ? this.#sessions.timeoutMs : undefined;
+    if (timeoutMs === undefined) return call();
+    let timer: NodeJS.Timeout;
+    return new Promise<T>((resolve, reject) => {
+      let steps = 0;
+      timer = setInterval(() => {
+        if (++steps < TIMEOUT_STEPS) return;
+        const message = `No answer within ${timeoutMs} ms, including the wait for the session's earlier saves`;
+        reject(new CacheError("ERR_TIMEOUT", message, { applied }));
+      }, timeoutMs / TIMEOUT_STEPS);
+      call().then(resolve, reject);
+    }).finally(() => clearInterval(timer));
+  }
+
+  async #save(id: string, save: Save): Promise<boolean> {
     let batch = this.#batches.get(id);
     if (batch?.waiting.length) batch.waiting.push(save);
     else {
       const waiting = [save];
-      batch = { waiting, applied: this.afterSaves(id, () => this.#write(id, waiting.splice(0))) };
+      batch = { waiting, applied: this.#inTurn(id, () => this.#write(id, waiting.splice(0))) };
       this.#batches.set(id, batch);
     }
     try {
@@ -63,16 +98,8 @@ export class SessionWriter {
     }
   }
 
-  /** Runs `call` once the earlier saves of this session have settled, as a request need not await its own. */
-  afterSaves<T>(id: string, call: () => Promise<T>): Promise<T> {
+  #inTurn<T>(id: string, call: () => Promise<T>): Promise<T> {
     return this.#batches.get(id)?.applied.then(call, call) ?? call();
-  }
-
-  /** Deletes a session between its earlier saves and the later ones, which therefore begin a new batch. */
-  destroy(id: string): Promise<boolean> {
-    const batch = this.#batches.get(id);
-    if (batch !== undefined) this.#batches.set(id, { ...batch, waiting: [] });
-    return this.afterSaves(id, () => this.#sessions.delete(id));
   }
 
   /** Returns the saves that took effect. */

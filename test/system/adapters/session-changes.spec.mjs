@@ -12,7 +12,7 @@ import expressSession from "express-session";
 import { connect } from "ringhold";
 import { RingholdStore } from "ringhold/express-session";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { isPrevious, libraries } from "./support.mjs";
+import { downUrl, isPrevious, libraries } from "./support.mjs";
 
 const { default: Fastify } = await import(
   isPrevious ? "./previous/node_modules/fastify4/fastify.js" : "fastify"
@@ -288,6 +288,33 @@ test("set stores a session when the destroy before it still waits for earlier sa
   await Promise.all([save(1), save(2), store.destroy("again"), save(3)]);
 
   expect(await store.get("again")).toEqual({ cookie: {}, step: 3 });
+});
+
+test("get, touch, destroy and set fail by their own deadline when earlier saves wait in an outage", async () => {
+  const down = await connect(await downUrl(), { lazy: true });
+  onTestFinished(() => down.close());
+  const store = new RingholdStore({ cache: down });
+  const save = () => store.set("late", { cookie: {} });
+  const startedAt = performance.now();
+
+  const calls = [save(), save(), store.get("late"), store.touch("late", {}), store.destroy("late"), save()];
+  const outcomes = await Promise.allSettled(calls);
+
+  expect(performance.now() - startedAt).toBeLessThan(1_900);
+  expect(outcomes.map(({ status }) => status)).toEqual(calls.map(() => "rejected"));
+  expect(outcomes[4].reason).toMatchObject({ code: "ERR_TIMEOUT", applied: "maybe" });
+});
+
+test("get waits for earlier saves when the event loop is blocked for longer than the timeout", async () => {
+  const store = new RingholdStore({ cache });
+  const saves = [1, 2].map((step) => store.set("blocked", { cookie: {}, step }).catch(() => {}));
+  const loaded = store.get("blocked");
+
+  await new Promise(setImmediate);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200);
+
+  expect(await loaded).toEqual({ cookie: {}, step: 2 });
+  await Promise.all(saves);
 });
 
 test("set copies a loaded session to another ID, and to another store", async () => {
