@@ -5,10 +5,17 @@ import { statSync } from "node:fs";
 import { hostname } from "node:os";
 
 const POSTGRES_NAME = `select row(pg_postmaster_start_time(), current_database(), current_schemas(true),
-  current_user, session_user, current_setting('TimeZone'), txid_current_if_assigned())::text as name`;
+  current_user, session_user, current_setting('TimeZone'), txid_current_if_assigned())::text as name,
+  current_setting('search_path') as path`;
+/** Finds whatever could make `POSTGRES` doubt a query. It is much cheaper to plan. */
+const POSTGRES_SUSPECTS = `${POSTGRES_NAME},
+  case when true = any(
+    array(select relkind = 'v' or relrowsecurity from pg_class where relname = any($1::text::name[]))
+    || array(select prolang > 13 from pg_proc where proname = any($1::text::name[]))) then 'yes' end as suspect`;
 /**
  * A view or function can hide a table with row security, or a setting such as `app.tenant`, which no catalog
  * lists. Objects that did not come with the server have an `oid` from 16384, and languages 12 and 13 are C.
+ * `pg_settings` is slow, so it is skipped while the path is `$2`, which the client had without a `SET`.
  */
 const POSTGRES = `with named as (
   select oid, relkind = 'v' as hides, relnamespace as space, pg_table_is_visible(oid) as visible
@@ -17,7 +24,8 @@ const POSTGRES = `with named as (
     from pg_proc where proname = any($1::text::name[]) and oid >= 16384 and prolang > 13)
   ${POSTGRES_NAME}, case when pg_is_in_recovery() then 'replica'
     when pg_my_temp_schema() <> 0 or current_user <> session_user
-      or (select source from pg_settings where name = 'search_path') = 'session' then 'session'
+      or current_setting('search_path') is distinct from $2
+        and (select source from pg_settings where name = 'search_path') = 'session' then 'session'
     when 'current_setting' = any($1::text::name[]) or exists (select from named
       where (visible or space in (select oid from pg_namespace where nspname = any($1::text::name[])))
       and case when not hides then row_security_active(oid) else exists (select from pg_policy)
@@ -42,6 +50,11 @@ export interface Answer {
   readonly doubt?: "replica" | "session" | "query" | null;
 }
 
+interface PostgresAnswer extends Answer {
+  readonly path: string;
+  readonly suspect?: "yes" | null;
+}
+
 /** What is used of the drivers' pools and connections. */
 export interface Client {
   readonly options?: { readonly max?: number };
@@ -53,7 +66,7 @@ export interface Client {
   readonly release?: unknown;
   listenerCount?(event: string): number;
   query<Result>(query: string | object, values: object): Promise<Result>;
-  unsafe(text: string, values: object): Promise<Answer[]>;
+  unsafe(text: string, values: object): Promise<PostgresAnswer[]>;
   execute(text: string): Promise<{ readonly rows: readonly { readonly file: string }[] }>;
 }
 
@@ -65,15 +78,19 @@ export interface Driver {
 }
 
 const PRIVATE_NAMES = new WeakMap<Client, string>();
+/** Each client's latest answer to `POSTGRES` without a doubt. */
+const TRUSTED = new WeakMap<Client, PostgresAnswer>();
 
 /** By the `entityKind` of Drizzle's session. */
 export const DRIVERS: Readonly<Record<string, Driver>> = {
   NodePgSession: {
-    ask: async (client, words) => (await client.query<{ rows: [Answer] }>(...postgresQuery(words))).rows[0],
+    ask: askPostgres(
+      async (client, ...query) => (await client.query<{ rows: PostgresAnswer[] }>(...query)).rows,
+    ),
     rowsOf: ({ rows }: { rows: unknown }) => ({ rows }),
   },
   PostgresJsSession: {
-    ask: async (client, words) => (await client.unsafe(...postgresQuery(words)))[0]!,
+    ask: askPostgres((client, ...query) => client.unsafe(...query)),
     rowsOf: (rows: unknown[]) => [...rows],
   },
   MySql2Session: { ask: askMySql, rowsOf: ([rows]: unknown[]) => [rows] },
@@ -95,8 +112,23 @@ function definitionsOf(object: object | null, method: string): number {
     : 0;
 }
 
-function postgresQuery(words?: readonly string[]): [text: string, values: string[]] {
-  return words ? [POSTGRES, [`{${words.map((word) => JSON.stringify(word)).join()}}`]] : [POSTGRES_NAME, []];
+function askPostgres(
+  run: (client: Client, text: string, values: unknown[]) => Promise<PostgresAnswer[]>,
+): Driver["ask"] {
+  return async (client, words) => {
+    const ask = async (text: string, ...values: unknown[]) => (await run(client, text, values))[0]!;
+    if (words === undefined) return ask(POSTGRES_NAME);
+    const names = `{${words.map((word) => JSON.stringify(word)).join()}}`;
+    const trusted = TRUSTED.get(client);
+    if (trusted !== undefined && !words.includes("current_setting")) {
+      // An equal name means the same server, roles and temporary schema.
+      const { name, path, suspect } = await ask(POSTGRES_SUSPECTS, names);
+      if (name === trusted.name && path === trusted.path && !suspect) return { name };
+    }
+    const answer = await ask(POSTGRES, names, trusted?.path ?? null);
+    if (!answer.doubt) TRUSTED.set(client, answer);
+    return answer;
+  };
 }
 
 async function askMySql(client: Client, words: readonly string[] = [""]): Promise<Answer> {

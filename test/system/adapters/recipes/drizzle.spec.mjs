@@ -423,6 +423,30 @@ describe.runIf(postgres)("On PostgreSQL", () => {
     expect(query).toHaveBeenCalledTimes(3);
   });
 
+  test("a miss of a plain table reads neither pg_settings nor the catalog of policies", async () => {
+    const client = await single();
+    const db = open(nodePostgres, { client });
+    await idsOf(db, sql`open`);
+    const query = vi.spyOn(client, "query");
+
+    await idsOf(db, sql`open where true`);
+
+    const [text, values] = query.mock.calls.at(-1);
+    const { rows } = await client.query(`explain ${text}`, values);
+    expect(JSON.stringify(rows)).not.toMatch(/pg_show_all_settings|pg_policy/);
+  });
+
+  test("a query that was cached is not stored again once its table has row security", async () => {
+    await owner.query("create table later as table open");
+    const db = trackWrites(nodePostgres(pool(), { cache: watched().queries }));
+    await idsOf(db, sql`later`);
+    await cache.view("drizzle:").clear();
+
+    await owner.query("alter table later enable row level security");
+
+    expect([await idsOf(db, sql`later`), await onlyEntry("drizzle:")]).toEqual([[], undefined]);
+  });
+
   test("a write of one role invalidates the queries of another", async () => {
     const reader = open(nodePostgres, { client: pool({ user: "r1" }) });
     await idsOf(reader);
@@ -479,6 +503,16 @@ describe.runIf(postgres)("On PostgreSQL", () => {
       expect(warnings.filter((text) => text.includes("SET"))).toHaveLength(1);
     },
   );
+
+  test("nothing more is stored after a pool's connection has SET another spelling of its path", async () => {
+    const db = trackWrites(nodePostgres(pool(), { cache: watched().queries }));
+    await idsOf(db, sql`open`);
+    await cache.view("drizzle:").clear();
+
+    await db.$client.query("set search_path = public");
+
+    expect([await idsOf(db, sql`open`), await onlyEntry("drizzle:")]).toEqual([[1, 2], undefined]);
+  });
 
   test("nothing is stored for pools that run SET on connecting", async () => {
     const { queries } = watched();
