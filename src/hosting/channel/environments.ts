@@ -4,6 +4,7 @@
 // environment, or else starts one under the first free topic. With a topic named after the environment, a
 // process without NODE_ENV could not find the caches that run.
 
+import { sep } from "node:path";
 import { folderOf } from "./canonical-path.ts";
 import { packageNameOf } from "./package-name.ts";
 
@@ -37,7 +38,8 @@ export function environmentOf(facts: ProcessFacts): string | undefined {
 /** Whether this process is a test runner, or one has marked it. */
 export function hasTestRunner({ argv: [, script], env, execArgv = [] }: ProcessFacts): boolean {
   const folder = folderOf(script);
-  const program = folder === undefined ? "" : packageNameOf(folder);
+  // An application's own package may have any name.
+  const program = folder?.split(sep).includes("node_modules") ? packageNameOf(folder) : "";
   if (TEST_PACKAGES.includes(program)) return true;
   // Next.js and webpack use Jest's pool of workers too, which sets Jest's variable. So it counts only in a
   // program that a worker has started, and not in production.

@@ -89,6 +89,15 @@ describe("applicationOf", () => {
     expect(name).toBe(isTest ? "shop (test)" : "shop");
   });
 
+  test("does not count an application as a test when its own package has the name of a runner", () => {
+    const folder = join(root, "assistant");
+    mkdirSync(folder);
+    writeFileSync(join(folder, "package.json"), JSON.stringify({ name: "ava" }));
+    const argv = ["node", join(folder, "server.js")];
+
+    expect(applicationOf({ argv, env: { NODE_ENV: "production" }, cwd: () => folder }, "shop")).toBe("shop");
+  });
+
   test.each(RUNNERS)("counts %s as a test when NODE_ENV is development", (name) => {
     const argv = ["node", join(root, `node_modules/${name}/bin/${basename(name)}.js`)];
     const env = { NODE_ENV: "development" };
