@@ -7,5 +7,5 @@ export const DEFAULT_TTL_MS = "ringhold.defaultTtlMs";
 /** Names a method, for proxies that take every property for one. */
 export const GET_DEFAULT_TTL_MS: unique symbol = Symbol.for("ringhold.defaultTtlMs");
 
-/** Names a hidden data property with the client's `timeout`, for an adapter whose calls wait for each other. */
+/** Names a hidden data property with the client's `timeout`, for an adapter that queues calls. */
 export const TIMEOUT_MS = "ringhold.timeoutMs";

@@ -1,6 +1,6 @@
 // Decides whether a page that `next build` prerendered may be served when the cache has none.
 //
-// 1. A page is a miss if its revalidation is on record. One with tags is a miss too if records may be missing.
+// 1. A page is a miss if its revalidation is on record, or if it has tags and records may be missing.
 // 2. A page without tags is then unverified: it is served, and rendered in the background. An error or a 404
 //    of that rendering is discarded, because perhaps only the build can render it.
 
