@@ -3,7 +3,8 @@
 
 import type { SessionData } from "express-session";
 import { type CacheEntry, CacheError } from "../../index.ts";
-import { clearInterval, setInterval } from "../../io/time/real-timers.ts";
+import { monotonicMs } from "../../io/time/clock.ts";
+import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { LibraryStore } from "./key-value-store.ts";
 import type { SessionLifetimes } from "./session-lifetimes.ts";
 import { mergeSession } from "./session-merge.ts";
@@ -11,8 +12,6 @@ import type { SessionOrigins } from "./session-origins.ts";
 
 /** Attempts of a batch, after which it fails. Each retry means that another process has saved. */
 const ATTEMPTS_MAX = 100;
-/** A waiting call's timeout passes in steps, so that a blocked event loop uses up only one of them. */
-const TIMEOUT_STEPS = 4;
 
 type Held = CacheEntry<string> | undefined;
 
@@ -28,6 +27,8 @@ interface Batch {
   /** Takes further saves until the write begins and empties it. */
   readonly waiting: Save[];
   readonly applied: Promise<readonly Save[]>;
+  /** Shared by the successive batches of a session, and called when one of them fails. */
+  readonly onFailure: Set<() => void>;
 }
 
 interface Outcome {
@@ -67,20 +68,27 @@ export class SessionWriter {
     return this.#inTime(id, () => this.#inTurn(id, () => this.#sessions.delete(id)), "maybe");
   }
 
-  /** Counts the wait for earlier saves towards a call's timeout. A late write keeps its turn. */
+  /**
+   * Ends a call by its own deadline if a save fails while it waits, so that timeouts do not add up. Saves that
+   * succeed may delay it for longer, as in a paced burst. A late write keeps its turn.
+   */
   #inTime<T>(id: string, call: () => Promise<T>, applied?: "maybe"): Promise<T> {
-    const timeoutMs = this.#batches.has(id) ? this.#sessions.timeoutMs : undefined;
-    if (timeoutMs === undefined) return call();
-    let timer: NodeJS.Timeout;
+    const onFailure = this.#batches.get(id)?.onFailure;
+    const timeoutMs = onFailure && this.#sessions.timeoutMs;
+    if (onFailure === undefined || timeoutMs === undefined) return call();
+    const deadlineMs = monotonicMs() + timeoutMs;
     return new Promise<T>((resolve, reject) => {
-      let steps = 0;
-      timer = setInterval(() => {
-        if (++steps < TIMEOUT_STEPS) return;
+      let timer: NodeJS.Timeout | undefined;
+      const startTimer = (): void => {
         const message = `No answer within ${timeoutMs} ms, including the wait for the session's earlier saves`;
-        reject(new CacheError("ERR_TIMEOUT", message, { applied }));
-      }, timeoutMs / TIMEOUT_STEPS);
-      call().then(resolve, reject);
-    }).finally(() => clearInterval(timer));
+        const error = new CacheError("ERR_TIMEOUT", message, { applied });
+        timer ??= setTimeout(() => reject(error), Math.max(0, deadlineMs - monotonicMs()));
+      };
+      onFailure.add(startTimer);
+      void call()
+        .then(resolve, reject)
+        .finally(() => onFailure.delete(startTimer) && clearTimeout(timer));
+    });
   }
 
   async #save(id: string, save: Save): Promise<boolean> {
@@ -88,7 +96,11 @@ export class SessionWriter {
     if (batch?.waiting.length) batch.waiting.push(save);
     else {
       const waiting = [save];
-      batch = { waiting, applied: this.#inTurn(id, () => this.#write(id, waiting.splice(0))) };
+      const onFailure = batch?.onFailure ?? new Set();
+      batch = { waiting, onFailure, applied: this.#inTurn(id, () => this.#write(id, waiting.splice(0))) };
+      batch.applied.catch(() => {
+        for (const listener of onFailure) listener();
+      });
       this.#batches.set(id, batch);
     }
     try {

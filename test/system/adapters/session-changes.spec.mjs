@@ -11,8 +11,9 @@ import express from "express";
 import expressSession from "express-session";
 import { connect } from "ringhold";
 import { RingholdStore } from "ringhold/express-session";
+import { startCluster } from "ringhold/testing";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { downUrl, isPrevious, libraries } from "./support.mjs";
+import { isPrevious, libraries } from "./support.mjs";
 
 const { default: Fastify } = await import(
   isPrevious ? "./previous/node_modules/fastify4/fastify.js" : "fastify"
@@ -291,9 +292,10 @@ test("set stores a session when the destroy before it still waits for earlier sa
 });
 
 test("get, touch, destroy and set fail by their own deadline when earlier saves wait in an outage", async () => {
-  const down = await connect(await downUrl(), { lazy: true });
-  onTestFinished(() => down.close());
-  const store = new RingholdStore({ cache: down });
+  const stalled = await startCluster({ nodes: 1 });
+  onTestFinished(() => stalled.stop());
+  const store = new RingholdStore({ cache: await stalled.connect({ timeout: 1_000 }) });
+  await stalled.pause(stalled.names[0]);
   const save = () => store.set("late", { cookie: {} });
   const startedAt = performance.now();
 
@@ -305,7 +307,7 @@ test("get, touch, destroy and set fail by their own deadline when earlier saves 
   expect(outcomes[4].reason).toMatchObject({ code: "ERR_TIMEOUT", applied: "maybe" });
 });
 
-test("get waits for earlier saves when the event loop is blocked for longer than the timeout", async () => {
+test("get waits for earlier saves that succeed when the event loop is blocked beyond the timeout", async () => {
   const store = new RingholdStore({ cache });
   const saves = [1, 2].map((step) => store.set("blocked", { cookie: {}, step }).catch(() => {}));
   const loaded = store.get("blocked");
