@@ -69,8 +69,8 @@ export class SessionWriter {
   }
 
   /**
-   * Ends a call by its own deadline if a save fails while it waits, so that timeouts do not add up. Saves that
-   * succeed may delay it for longer, as in a paced burst. A late write keeps its turn.
+   * Ends a call by its own deadline if a save fails while it waits, so that timeouts do not add up.
+   * Saves that succeed may delay it for longer, as in a paced burst. A late write keeps its turn.
    */
   #inTime<T>(id: string, call: () => Promise<T>, applied?: "maybe"): Promise<T> {
     const onFailure = this.#batches.get(id)?.onFailure;

@@ -302,7 +302,7 @@ test("get, touch, destroy and set fail by their own deadline when earlier saves 
   const calls = [save(), save(), store.get("late"), store.touch("late", {}), store.destroy("late"), save()];
   const outcomes = await Promise.allSettled(calls);
 
-  expect(performance.now() - startedAt).toBeLessThan(1_900);
+  expect(performance.now() - startedAt).toBeLessThan(1_500);
   expect(outcomes.map(({ status }) => status)).toEqual(calls.map(() => "rejected"));
   expect(outcomes[4].reason).toMatchObject({ code: "ERR_TIMEOUT", applied: "maybe" });
 });
