@@ -784,15 +784,13 @@ export class Cache<V = unknown> {
 
   #collection(kind: CollectionKind, key: string, options: unknown): CollectionKey {
     const name = this.#context.fullKey(key);
-    const keep = resolveKeep(
-      checkTtlOptions<CollectionOptions & CallOptions>(options, OPTION_NAMES.collection),
-      this.#context.keep,
-    );
+    const own = checkTtlOptions<CollectionOptions & CallOptions>(options, OPTION_NAMES.collection);
+    const keep = resolveKeep(own, this.#context.keep);
     const bytesMax = (): number => this.#driver.core.view.valueBytesMax;
     return new CollectionKey(kind, {
       key: name,
       ttlMs: keep.ttlMs,
-      metadata: creationMetadata(keep, this.#driver.hashes),
+      metadata: creationMetadata(keep, this.#driver.hashes, own.tags),
       // A selection that is larger than any collection would not fit into a frame.
       read: (select, given) => this.#reads.read(key, select.length > bytesMax() ? "value" : select, given),
       wallMs: this.#driver.wallMs,

@@ -203,9 +203,7 @@ class Program {
         if (typeof entry.value !== "object" || entry.value instanceof Map) return [actual, WRONG_TYPE];
         const tokens = Math.max(0, burst - entry.value.taken);
         if (cost > tokens) return [actual, [false, tokens]];
-        const value = { taken: burst - tokens + cost };
-        const added = tags.filter((tag) => !entry.tags.includes(tag));
-        this.#store(key, { value, tags: [...added, ...entry.tags], expires: true }, cost > 0);
+        this.#store(key, { ...entry, value: { taken: burst - tokens + cost }, expires: true }, cost > 0);
         return [actual, [true, tokens - cost]];
       };
     const [usual, other, tagged] = [take(30, []), take(20, []), take(30, TAGS.slice(0, 1))];

@@ -4,7 +4,7 @@ import type { Hashes } from "../../base/hashing/hash.ts";
 import { type Metadata, withMetadata } from "../../core/shared/entry-metadata.ts";
 import type { KeepPlan } from "../driver/client-settings.ts";
 import { type EncodedValue, encodeValue } from "../values/value-codec.ts";
-import { checkTagCount } from "./keep-options.ts";
+import { checkTagCount, NO_KEEP, resolveKeep } from "./keep-options.ts";
 import { storedTags } from "./namespaces.ts";
 
 const encoder = new TextEncoder();
@@ -58,8 +58,20 @@ export function encodeKept(
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
 }
 
-/** Encodes the metadata for a new collection or counter; `undefined` if it needs none. */
-export function creationMetadata(keep: KeepPlan, hashes: Hashes): Uint8Array | undefined {
+/**
+ * Encodes the metadata for a new collection or counter; `undefined` if it needs none.
+ *
+ * @param added The tags that an existing collection gains. Default tags are not among them, because the views
+ *   of many users may share a key.
+ */
+export function creationMetadata(
+  keep: KeepPlan,
+  hashes: Hashes,
+  added?: readonly string[],
+): Uint8Array | undefined {
   if (storedTags(keep).length === 0 && !keep.isPinned && !keep.isEvictedLast) return undefined;
-  return encodeKept("", { ...keep, ttlMs: 0 }, { hashes, bytesMax: 0 }).bytes;
+  const second =
+    added &&
+    creationMetadata(resolveKeep({ tags: added }, { ...NO_KEEP, namespace: keep.namespace }), hashes);
+  return encodeKept(second ?? "", { ...keep, ttlMs: 0 }, { hashes, bytesMax: second?.length ?? 0 }).bytes;
 }

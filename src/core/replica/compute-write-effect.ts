@@ -14,7 +14,6 @@ import {
   VALUE_FORMAT,
   type ValueFormat,
 } from "../messages/values.ts";
-import { TOO_MANY_TAGS, withTagsOf } from "../shared/entry-attributes.ts";
 import {
   asPinned,
   bareFormatOf,
@@ -186,9 +185,7 @@ function increment(
   const number = { value: utf8Bytes(String(sum + 0)), format: VALUE_FORMAT.number };
   // Only Redis commands ask for integers, and their message has no room for metadata.
   const header = integersOnly ? EVICTED_LAST_HEADER : metadata;
-  const before = current ? withTagsOf(metadata, current) : { format: VALUE_FORMAT.msgpack, value: header };
-  if (before === undefined) return TOO_MANY_TAGS;
-  const counter = withMetadataOf(before, number);
+  const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: header }, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;
   return { type: "write", outcome: sum + 0, value, format, expiresAt };
 }
@@ -211,9 +208,7 @@ function takeTokens(change: RateLimitChange, current: Current | undefined, wallM
   const outcome = levelOf(own);
   const taken = outcome - levelAfter(change, outcome, change.costs);
   if (taken === 0 && (own.ownUntilMs > 0 || own.missing === 0)) return { type: "keep", outcome };
-  const { metadata } = change;
-  const before = current ? withTagsOf(metadata, current) : { format: VALUE_FORMAT.msgpack, value: metadata };
-  if (before === undefined) return TOO_MANY_TAGS;
+  const before = current ?? { format: VALUE_FORMAT.msgpack, value: change.metadata };
   return { type: "write", outcome, ...contentOf(afterTaking(buckets, own, taken), before) };
 }
 

@@ -3,7 +3,7 @@
 // and stores it under another key, with other attributes or in a transaction, has to attach them.
 
 import { asciiText } from "../../base/text/utf8.ts";
-import { type Content, VALUE_FORMAT } from "../messages/values.ts";
+import { type CollectionEdit, type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
   bareValue,
   type CopySource,
@@ -74,11 +74,12 @@ export const TOO_MANY_TAGS = Object.freeze({
 } as const);
 
 /**
- * Returns the value with the tags of an edit's `metadata` added, or `entry` itself if it has them all.
+ * Returns the value with the tags that an edit adds, or `entry` itself if it has them all.
  * Returns `undefined` for {@link TOO_MANY_TAGS}.
  */
-export function withTagsOf(metadata: Uint8Array | undefined, entry: Encoded): Encoded | undefined {
+export function withTagsOf(edit: CollectionEdit, entry: Encoded): Encoded | undefined {
   const format = VALUE_FORMAT.msgpack;
+  const metadata = bareValue({ format, value: edit.metadata }).value;
   if (!hasMetadata(format, metadata)) return entry;
   // The writers of a popular key usually name the same tags in the same order.
   const texts = hasMetadata(entry.format, entry.value) ? tagsOf(entry.value) : [];

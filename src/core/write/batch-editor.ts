@@ -49,7 +49,7 @@ export class BatchEditor {
     if (open?.collection.kind !== kind)
       return refusal("ERR_WRONG_TYPE", `The key holds a value that is not a ${KIND_NAMES[kind]}`);
     const { collection } = open;
-    const tagged = current && withTagsOf(edit.metadata, current);
+    const tagged = current && withTagsOf(edit, current);
     if (current !== undefined && tagged === undefined) return TOO_MANY_TAGS;
     collection.removeExpired(wallMs);
     this.#limits ??= { ...this.#limitsOf(), editMembersMax: EDIT_MEMBERS_MAX };

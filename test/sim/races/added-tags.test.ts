@@ -7,28 +7,65 @@ import { startScene } from "./client-scene.ts";
 const names = (length: number) => Array.from({ length }, (_, index) => `name-${index}`);
 const LARGE = names(5_000);
 
-const WRITES: Readonly<Record<string, (cache: Cache) => Promise<unknown>>> = {
-  "hash.set": (cache) => cache.hash("k").set("field", 1),
-  "sortedSet.increment": (cache) => cache.sortedSet("k").increment("ada"),
-  "setOf.add of a known member": (cache) => cache.setOf("k").add("ada"),
-  "setOf.add to a large set": (cache) => cache.setOf("k").add(LARGE),
-  "a list of edits": (cache) => Promise.all(names(9).map((name) => cache.hash("k").increment(name))),
+type Write = (cache: Cache, options?: { tags: string[] }) => Promise<unknown>;
+
+const EDITS: Readonly<Record<string, Write>> = {
+  "hash.set": (cache, options) => cache.hash("k", options).set("field", 1),
+  "sortedSet.increment": (cache, options) => cache.sortedSet("k", options).increment("ada"),
+  "setOf.add of a known member": (cache, options) => cache.setOf("k", options).add("ada"),
+  "setOf.add to a large set": (cache, options) => cache.setOf("k", options).add(LARGE),
+  "a list of edits": (cache, options) =>
+    Promise.all(names(9).map((name) => cache.hash("k", options).increment(name))),
+};
+
+const WRITES: Readonly<Record<string, Write>> = {
+  ...EDITS,
   increment: (cache) => cache.increment("k"),
   "an async increment": (cache) => cache.increment("k", 1, { write: "async" }),
   "a transaction's increment": (cache) => cache.transaction((tx) => tx.increment("k")),
   rateLimit: (cache) => cache.rateLimit("k", { limit: 9, per: "1h" }),
 };
 
-test.each(Object.entries(WRITES))("%s adds its tags if the key exists", async (_name, write) => {
+test.each(Object.entries(EDITS))("%s adds only its handle's tags if the key exists", async (_name, write) => {
   const { own, other } = await startScene();
   await own((cache) => write(cache.view("v:", { tags: ["old"] })));
   await other((cache) => cache.invalidateTags("new"));
 
-  await own((cache) => write(cache.view("v:", { tags: ["new"] })));
+  await own((cache) => write(cache.view("v:", { tags: ["default"] }), { tags: ["new"] }));
 
   expect((await other((cache) => cache.getEntry("v:k")))?.tags).toEqual(["new", "old"]);
   await other((cache) => cache.invalidateTags("new"));
   expect(await own((cache) => cache.has("v:k"))).toBe(false);
+});
+
+test.each(Object.entries(WRITES))(
+  "%s succeeds and keeps the key's tags if its view has others",
+  async (_name, write) => {
+    const { own } = await startScene();
+
+    await own(async (cache) => {
+      await write(cache.view("v:", { tags: names(255) }));
+
+      await write(cache.view("v:", { tags: ["user"] }));
+
+      await cache.invalidateTags("user");
+      expect((await cache.getEntry("v:k"))?.tags).toEqual(names(255));
+    });
+  },
+);
+
+test("invalidateTags removes a namespace's collection by a tag that a later handle has added", async () => {
+  const { own } = await startScene();
+
+  await own(async (cache) => {
+    const tenant = cache.namespace("acme");
+    await tenant.hash("k").set("field", 1);
+    await tenant.hash("k", { tags: ["new"] }).set("field", 2);
+
+    await tenant.invalidateTags("new");
+
+    expect(await tenant.has("k")).toBe(false);
+  });
 });
 
 test("a write that adds a tag to a collection keeps its members, expiry and pinning", async () => {
@@ -46,19 +83,16 @@ test("a write that adds a tag to a collection keeps its members, expiry and pinn
   });
 });
 
-test.each(["hash.set", "increment", "rateLimit"])(
-  "%s is refused if it would add a 256th tag",
-  async (name) => {
-    const { own } = await startScene();
+test("hash.set is refused if its handle would add a 256th tag", async () => {
+  const { own } = await startScene();
 
-    await own(async (cache) => {
-      await WRITES[name]!(cache.view("v:", { tags: names(255) }));
-      const before = await cache.getEntry("v:k");
+  await own(async (cache) => {
+    await cache.hash("k", { tags: names(255) }).set("field", 1);
+    const before = await cache.getEntry("k");
 
-      const error = await WRITES[name]!(cache.view("v:", { tags: ["more"] })).catch((error) => error);
+    const write = cache.hash("k", { tags: ["more"] }).set("field", 2);
 
-      expect(error).toMatchObject({ code: "ERR_TOO_LARGE", applied: "no" });
-      expect(await cache.getEntry("v:k")).toEqual(before);
-    });
-  },
-);
+    expect(await write.catch((error) => error)).toMatchObject({ code: "ERR_TOO_LARGE", applied: "no" });
+    expect(await cache.getEntry("k")).toEqual(before);
+  });
+});

@@ -68,10 +68,10 @@ export class Model {
     this.#put(key, { value, expiresAt, staleFor: expiresAt === 0 ? 0 : staleFor, tags, pinned });
   }
 
-  /** Changes the value and adds tags. Other options apply if the key is absent, except for `staleFor`. */
-  edit(key: string, value: Value, creation: Options = {}): void {
+  /** Changes the value and adds tags. `creation` applies if the key is absent, except for `staleFor`. */
+  edit(key: string, value: Value, creation: Options = {}, added: readonly string[] = []): void {
     const held = this.entries.get(key);
-    if (held !== undefined) this.amend(key, { value, tags: [...held.tags, ...(creation.tags ?? [])] });
+    if (held !== undefined) this.amend(key, { value, tags: [...held.tags, ...added] });
     else if (value.length > 0) this.set(key, value, { ...creation, staleFor: 0 });
   }
 

@@ -52,7 +52,7 @@ function editing<Method extends "hash" | "setOf" | "sortedSet">(
   change: (members: Members, name: string) => Members,
 ): SdkCall {
   return (cache, own, { model, key, name, view, call: { staleFor: _, ...options } }) => {
-    model.edit(key, change(model.members(key), name), merged(view, options));
+    model.edit(key, change(model.members(key), name), merged(view, options), options.tags);
     const open: (key: string, options: Options) => unknown = cache[method];
     return run(open.call(cache, own, options) as ReturnType<Cache[Method]>, name);
   };

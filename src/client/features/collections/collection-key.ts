@@ -32,7 +32,7 @@ import {
 import { checkMemberCount, encodeMember, openCollection } from "../../values/collection-value.ts";
 import type { Decode } from "../../values/value-codec.ts";
 
-/** Every write of a collection adds the `tags`. The other options apply only when a write creates its key. */
+/** Every write adds these `tags`. Other options, and a view's tags, apply only when it creates the key. */
 export type CollectionOptions = Omit<KeepOptions, "staleFor">;
 
 export interface CollectionKeyPorts extends Pick<CollectionEdit, "ttlMs" | "metadata"> {
