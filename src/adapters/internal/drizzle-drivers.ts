@@ -11,7 +11,8 @@ const POSTGRES_NAME = `select row(pg_postmaster_start_time(), current_database()
 const POSTGRES_SUSPECTS = `${POSTGRES_NAME},
   case when true = any(
     array(select relkind = 'v' or relrowsecurity from pg_class where relname = any($1::text::name[]))
-    || array(select prolang > 13 from pg_proc where proname = any($1::text::name[]))) then 'yes' end as suspect`;
+    || array(select oid >= 16384 and prolang > 13 from pg_proc where proname = any($1::text::name[])))
+    then 'yes' end as suspect`;
 /**
  * A view or function can hide a table with row security, or a setting such as `app.tenant`, which no catalog
  * lists. Objects that did not come with the server have an `oid` from 16384, and languages 12 and 13 are C.

@@ -436,6 +436,17 @@ describe.runIf(postgres)("On PostgreSQL", () => {
     expect(JSON.stringify(rows)).not.toMatch(/pg_show_all_settings|pg_policy/);
   });
 
+  test("a miss asks the catalog once when a column has the name of a built-in function", async () => {
+    const client = await single();
+    const db = open(nodePostgres, { client });
+    await idsOf(db, sql`open`);
+    const query = vi.spyOn(client, "query");
+
+    await idsOf(db, sql`(select id, 1 as age from open) as people`);
+
+    expect(query.mock.calls.filter(([text]) => String(text).includes("pg_class"))).toHaveLength(1);
+  });
+
   test("a query that was cached is not stored again once its table has row security", async () => {
     await owner.query("create table later as table open");
     const db = trackWrites(nodePostgres(pool(), { cache: watched().queries }));
