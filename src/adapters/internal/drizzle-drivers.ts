@@ -51,10 +51,8 @@ export interface Answer {
   readonly doubt?: "replica" | "session" | "query" | null;
 }
 
-interface PostgresAnswer extends Answer {
-  readonly path: string;
-  readonly suspect?: "yes" | null;
-}
+/** By position, because a driver can transform the names of columns. The last is a doubt or a suspicion. */
+type PostgresRow = readonly [name: string, path: string, flag?: string | null];
 
 /** What is used of the drivers' pools and connections. */
 export interface Client {
@@ -67,7 +65,7 @@ export interface Client {
   readonly release?: unknown;
   listenerCount?(event: string): number;
   query<Result>(query: string | object, values: object): Promise<Result>;
-  unsafe(text: string, values: object): Promise<PostgresAnswer[]>;
+  unsafe(text: string, values: object): Promise<object[]>;
   execute(text: string): Promise<{ readonly rows: readonly { readonly file: string }[] }>;
 }
 
@@ -80,14 +78,12 @@ export interface Driver {
 
 const PRIVATE_NAMES = new WeakMap<Client, string>();
 /** Each client's latest answer to `POSTGRES` without a doubt. */
-const TRUSTED = new WeakMap<Client, PostgresAnswer>();
+const TRUSTED = new WeakMap<Client, { readonly name: string; readonly path: string }>();
 
 /** By the `entityKind` of Drizzle's session. */
 export const DRIVERS: Readonly<Record<string, Driver>> = {
   NodePgSession: {
-    ask: askPostgres(
-      async (client, ...query) => (await client.query<{ rows: PostgresAnswer[] }>(...query)).rows,
-    ),
+    ask: askPostgres(async (client, ...query) => (await client.query<{ rows: object[] }>(...query)).rows),
     rowsOf: ({ rows }: { rows: unknown }) => ({ rows }),
   },
   PostgresJsSession: {
@@ -114,21 +110,22 @@ function definitionsOf(object: object | null, method: string): number {
 }
 
 function askPostgres(
-  run: (client: Client, text: string, values: unknown[]) => Promise<PostgresAnswer[]>,
+  run: (client: Client, text: string, values: unknown[]) => Promise<object[]>,
 ): Driver["ask"] {
   return async (client, words) => {
-    const ask = async (text: string, ...values: unknown[]) => (await run(client, text, values))[0]!;
-    if (words === undefined) return ask(POSTGRES_NAME);
+    const ask = async (text: string, ...values: unknown[]) =>
+      Object.values((await run(client, text, values))[0]!) as unknown as PostgresRow;
+    if (words === undefined) return { name: (await ask(POSTGRES_NAME))[0] };
     const names = `{${words.map((word) => JSON.stringify(word)).join()}}`;
     const trusted = TRUSTED.get(client);
     if (trusted !== undefined && !words.includes("current_setting")) {
       // An equal name means the same server, roles and temporary schema.
-      const { name, path, suspect } = await ask(POSTGRES_SUSPECTS, names);
+      const [name, path, suspect] = await ask(POSTGRES_SUSPECTS, names);
       if (name === trusted.name && path === trusted.path && !suspect) return { name };
     }
-    const answer = await ask(POSTGRES, names, trusted?.path ?? null);
-    if (!answer.doubt) TRUSTED.set(client, answer);
-    return answer;
+    const [name, path, doubt] = await ask(POSTGRES, names, trusted?.path ?? null);
+    if (!doubt) TRUSTED.set(client, { name, path });
+    return { name, doubt: doubt as Answer["doubt"] & {} };
   };
 }
 

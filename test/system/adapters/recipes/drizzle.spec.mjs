@@ -382,6 +382,13 @@ describe.runIf(postgres)("On PostgreSQL", () => {
       "Postgres.js's options",
       (id) => postgresJs(poolJs({ connection: { search_path: `t${id}` } }), { cache: queryCache(cache) }),
     ],
+    [
+      "Postgres.js's options, with a transform of column names",
+      (id) =>
+        postgresJs(poolJs({ connection: { search_path: `t${id}` }, transform: postgresClient.pascal }), {
+          cache: queryCache(cache),
+        }),
+    ],
     ["the role", (id) => nodePostgres(pool({ user: `r${id}` }), { cache: queryCache(cache) })],
   ])("each tenant's rows are cached apart when its schema comes from %s", async (_, dbOf) => {
     const both = async () => [await idsOf(trackWrites(dbOf(1))), await idsOf(trackWrites(dbOf(2)))];
