@@ -3,8 +3,6 @@
 
 import type { SessionData } from "express-session";
 import { type CacheEntry, CacheError } from "../../index.ts";
-import { monotonicMs } from "../../io/time/clock.ts";
-import { clearTimeout, setTimeout } from "../../io/time/real-timers.ts";
 import type { LibraryStore } from "./key-value-store.ts";
 import type { SessionLifetimes } from "./session-lifetimes.ts";
 import { mergeSession } from "./session-merge.ts";
@@ -76,13 +74,13 @@ export class SessionWriter {
     const onFailure = this.#batches.get(id)?.onFailure;
     const timeoutMs = onFailure && this.#sessions.timeoutMs;
     if (onFailure === undefined || timeoutMs === undefined) return call();
-    const deadlineMs = monotonicMs() + timeoutMs;
+    const deadlineMs = performance.now() + timeoutMs;
     return new Promise<T>((resolve, reject) => {
       let timer: NodeJS.Timeout | undefined;
       const startTimer = (): void => {
         const message = `No answer within ${timeoutMs} ms, including the wait for the session's earlier saves`;
         const error = new CacheError("ERR_TIMEOUT", message, { applied });
-        timer ??= setTimeout(() => reject(error), Math.max(0, deadlineMs - monotonicMs()));
+        timer ??= setTimeout(() => reject(error), Math.max(0, deadlineMs - performance.now()));
       };
       onFailure.add(startTimer);
       void call()
