@@ -6,7 +6,7 @@ const WORD = /"(?=((?:[^"]|""){1,64})")|`(?=((?:[^`]|``){1,64})`)|[\p{L}_][\p{L}
 const WRITES = /\b(insert|delete|merge|into|(?<!\b(for|key)\s+)update)\b/i;
 /** A parenthesis after any other word may call a function that writes. */
 const CALL = /\b(?!(select|from|join|where|and|or|not|in|on|as|exists|count|sum|min|max|avg)\b)\w+\s*\(/i;
-const LASTING_CONFIG = /set_config\s*\((?![^()]*,\s*true\s*\))/i;
+const LASTING_CONFIG = /set_config\s*\((?![^()]*(\([^()]*\)[^()]*)*,\s*true\s*\))/i;
 /** The first match decides. */
 const COMMANDS = [
   ["read", /^(savepoint|show|set\s+(local|transaction|constraints))\b/i],

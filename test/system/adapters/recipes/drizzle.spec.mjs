@@ -565,9 +565,12 @@ describe.runIf(postgres)("On PostgreSQL", () => {
     expect(await onlyEntry("drizzle:")).toBeDefined();
   });
 
-  test("a query is cached after settings that end with their transaction", async () => {
+  test.each([
+    "set local search_path = t2; select set_config('app.tenant', '2', true)",
+    "select set_config('app.tenant', cast(2 as text), true)",
+    `select set_config('request.jwt.claims', '{"name":"Ada (work)"}', TRUE)`,
+  ])("a query is cached after settings that end with their transaction: %s", async (local) => {
     const db = open(nodePostgres, { client: pool(inFirst) });
-    const local = sql`set local search_path = t2; select set_config('app.tenant', '2', true)`;
     await db.transaction((tx) => tx.execute(local));
 
     await idsOf(db);
