@@ -76,16 +76,20 @@ export class SessionWriter {
     if (onFailure === undefined || timeoutMs === undefined) return call();
     const deadlineMs = performance.now() + timeoutMs;
     return new Promise<T>((resolve, reject) => {
-      let timer: NodeJS.Timeout | undefined;
-      const startTimer = (): void => {
+      let timer: AbortSignal | undefined;
+      const fail = (): void => {
         const message = `No answer within ${timeoutMs} ms, including the wait for the session's earlier saves`;
-        const error = new CacheError("ERR_TIMEOUT", message, { applied });
-        timer ??= setTimeout(() => reject(error), Math.max(0, deadlineMs - performance.now()));
+        reject(new CacheError("ERR_TIMEOUT", message, { applied }));
+      };
+      const startTimer = (): void => {
+        // A test's fake timers do not replace this one.
+        timer ??= AbortSignal.timeout(Math.max(0, Math.ceil(deadlineMs - performance.now())));
+        timer.addEventListener("abort", fail);
       };
       onFailure.add(startTimer);
       void call()
         .then(resolve, reject)
-        .finally(() => onFailure.delete(startTimer) && clearTimeout(timer));
+        .finally(() => onFailure.delete(startTimer) && timer?.removeEventListener("abort", fail));
     });
   }
 
