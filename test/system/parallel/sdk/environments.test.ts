@@ -185,7 +185,7 @@ test("A lock is withheld, and its holder joins, when a newcomer has restarted th
   expect(await newcomer.run(lock)).toMatch("may still be held");
   await newcomer.run('cache.set("key", 1)');
   process.kill(holder.pid, "SIGCONT");
-  await expect.poll(() => holder.run('cache.get("key").catch(() => 0)'), { timeout: 20_000 }).toBe(1);
+  await vi.waitFor(async () => expect(await holder.run('cache.get("key").catch(() => 0)')).toBe(1));
 });
 
 test("createCache in production lets RINGHOLD_CLUSTER decide between releases, and keeps other packages apart", async (context) => {
