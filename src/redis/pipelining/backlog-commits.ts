@@ -6,10 +6,11 @@
 //    conflict nor the limit of one command becomes the error of another.
 // 2. Batches with a common key form a group and share their commits. While it runs, even a single write of
 //    one of its keys joins it, so the writes of this node do not make it conflict.
-// 3. Groups with a key of a batch that has conflicted take turns, across all nodes. After a conflict during a
-//    turn, they also reserve their keys against single writes. That only saves attempts: the commit still
-//    checks what was read.
+// 3. After a conflict, groups whose first contended key is the same take turns, across all nodes. A short
+//    batch that conflicts even then runs one command at a time. A long one goes on to reserve all its keys,
+//    during a turn that the whole cluster shares. That only saves attempts: the commit checks what was read.
 
+import { slotOfKey } from "../../base/hashing/hash.ts";
 import { RecentMap } from "../../base/structures/recent-map.ts";
 import { WHOLE_IF_SMALL } from "../../core/collections/selection.ts";
 import { PROTOCOL_3 } from "../../core/messages/protocol.ts";
@@ -31,8 +32,12 @@ import { BatchKeyspace } from "./batch-keyspace.ts";
 import { runOnView } from "./batch-runner.ts";
 
 const ATTEMPTS_MAX = 5;
-/** The key whose reservation is the turn of invariant 3. Nothing is stored under it. */
+/** A turn of invariant 3 is the reservation of a key with this prefix. Nothing is stored under it. */
 const TURN = "\0\0turn";
+/** The round whose conflict makes a long batch reserve its keys. Before it, a rival may lack its turn. */
+const RESERVING_ROUND = 2;
+/** Fewer commands finish sooner one at a time than in further attempts. */
+const LONG_BATCH_STEPS = 24;
 /** How long a node keeps the precautions of invariant 3. Its first attempts would otherwise all be lost. */
 const PRECAUTION_MS = 1_000;
 /** Between this many keys of conflicts and twice as many are kept. A forgotten one costs an attempt. */
@@ -47,6 +52,11 @@ interface Job extends Batch {
   end(): void;
 }
 
+interface Precaution {
+  readonly untilMs: number;
+  readonly reserves: boolean;
+}
+
 /** The commands that have none are chosen again. */
 type Replies = ReadonlyMap<Step, Reply>;
 
@@ -56,9 +66,8 @@ export class BacklogCommits {
   /** The waiting jobs of each group, by the keys of all its jobs. A connection or a lane has one at most. */
   readonly #groups = new Map<string, Job[]>();
   #groupCount = 0;
-  /** Until when commits of several keys take turns, by key, and until when those reserve their keys. */
-  readonly #turnsUntilMs = new RecentMap<string, number>(CONFLICT_KEYS_MAX);
-  #reservesUntilMs = 0;
+  /** By the keys of the commits of several keys that have conflicted. */
+  readonly #precautions = new RecentMap<string, Precaution>(CONFLICT_KEYS_MAX);
 
   constructor(services: Services, allowsPlainWrites: () => boolean) {
     this.#services = services;
@@ -150,25 +159,40 @@ export class BacklogCommits {
         return run(jobs, keys, view, frozen);
       },
     };
+    const isShort = jobs.reduce((sum, { steps }) => sum + steps.length, 0) < LONG_BATCH_STEPS;
     for (let round = 0; round < ATTEMPTS_MAX; round++) {
-      const nowMs = monotonicMs();
-      const takesTurn = keys.length !== 1 && keys.some((key) => nowMs < (this.#turnsUntilMs.get(key) ?? 0));
-      const reserves = takesTurn ? nowMs < this.#reservesUntilMs : round > 0;
-      const turn = await reserve(keyspace, takesTurn ? [TURN] : []);
-      // Only one group has the turn, so it needs no order to avoid deadlock.
+      const turn = keys.length === 1 ? undefined : this.#turnOf(keys);
+      const reserves = turn === undefined ? round > 0 : turn === TURN;
+      const held = await reserve(keyspace, turn === undefined ? [] : [turn]);
+      // Only one group has the shared turn, so it needs no order to avoid deadlock.
       const reserved = reserves
         ? (await Promise.all(keys.map((key) => reserve(keyspace, [key])))).flat()
         : [];
-      const outcome = await attempt(atomic, reserves ? 1 : 0, () => undefined);
+      // The node's own copies may still lack the commit of the turn before.
+      const outcome = await attempt(atomic, turn === undefined ? round : 1, () => undefined);
       // A commit ends the reservations of the keys that it writes.
       const written = reserves && outcome.kind === "done" ? batchKeyspace.view?.writeSet : undefined;
-      release(keyspace, [...reserved.filter((key) => !written?.has(key)), ...turn]);
+      release(keyspace, [...reserved.filter((key) => !written?.has(key)), ...held]);
       if (outcome.kind !== "conflict") return outcome;
-      const untilMs = monotonicMs() + PRECAUTION_MS;
-      if (keys.length !== 1) for (const key of keys) this.#turnsUntilMs.set(key, untilMs);
-      if (takesTurn) this.#reservesUntilMs = untilMs;
+      if (keys.length === 1) continue;
+      const precaution = {
+        untilMs: monotonicMs() + PRECAUTION_MS,
+        reserves: reserves || round >= RESERVING_ROUND,
+      };
+      for (const key of keys) this.#precautions.set(key, precaution);
+      if (isShort && turn !== undefined && !reserves) break;
     }
     return { kind: "busy" };
+  }
+
+  /** The key to reserve for a turn of invariant 3; `undefined` if none of the sorted keys is contended. */
+  #turnOf(keys: readonly string[]): string | undefined {
+    const nowMs = monotonicMs();
+    const contended = keys.filter((key) => nowMs < (this.#precautions.get(key)?.untilMs ?? 0));
+    if (contended.length === 0) return undefined;
+    return contended.some((key) => this.#precautions.get(key)?.reserves)
+      ? TURN
+      : TURN + slotOfKey(contended[0]!);
   }
 }
 

@@ -151,12 +151,14 @@ export class RaceCluster {
       replica: open(this.node(replica), "replica"),
       out: open(this.node("out"), "out"),
     });
-    const connect = ({ id }: NodeProcess) => {
-      const ways = { requests: this.#carry(name, id), replies: this.#carry(id, name) };
-      return new RawRedis(this.#ports.get(id)!.connect(process, ways));
-    };
     const caches = byEntrance(({ address }, at) => process.connect(at === "r1" ? undefined : address));
-    return { process, caches, connections: byEntrance(connect) };
+    return { process, caches, connections: byEntrance((node) => this.connect(process, node)) };
+  }
+
+  /** Opens a further Redis connection. */
+  connect(process: SimulatedApplication, { id }: NodeProcess): RawRedis {
+    const ways = { requests: this.#carry(process.id, id), replies: this.#carry(id, process.id) };
+    return new RawRedis(this.#ports.get(id)!.connect(process, ways));
   }
 
   #carry(source: string, target: string): Carry {

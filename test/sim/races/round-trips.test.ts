@@ -100,6 +100,38 @@ test("A pipeline of writes takes no longer while the pipelines of other keys con
   expect(trips).toBeLessThan(quietTrips + 1);
 });
 
+test.each([10, 60])(
+  "Two pipelines of %i shared writes do not queue behind 20 pairs that conflict on other keys",
+  async (length) => {
+    const { cluster } = await start();
+    const slowestOf = async (pairCount: number): Promise<number> => {
+      const prefix = cluster.nextPrefix();
+      let slowestMs = 0;
+      const run = async (pair: number, side: number): Promise<void> => {
+        const connection = cluster.connect(
+          cluster.callers[0].process,
+          cluster.node(side === 0 ? "r1" : "out"),
+        );
+        const commands = times(length, (index) => ["incr", `${prefix}${pair}:${index % 10}`]);
+        for (let round = 0; round < 3; round++) {
+          const sinceMs = cluster.world.nowMs;
+          expect(await send(connection, ...commands)).not.toMatch(/^-/m);
+          slowestMs = Math.max(slowestMs, cluster.world.nowMs - sinceMs);
+          await new Promise<void>((resolve) => setTimeout(resolve, 5));
+        }
+      };
+      await cluster.perform(cluster.callers[0], () =>
+        Promise.all(times(2 * pairCount, (index) => run(index >> 1, index & 1))),
+      );
+      return slowestMs;
+    };
+
+    const [aloneMs, besideMs] = [await slowestOf(1), await slowestOf(21)];
+
+    expect(besideMs).toBeLessThan(3 * aloneMs);
+  },
+);
+
 test.each([1, 2])("A MULTI that only reads takes no second attempt for a key after %i DEL", async (count) => {
   const { cluster, key } = await start();
   const [caller] = cluster.callers;
