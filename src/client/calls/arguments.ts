@@ -83,8 +83,9 @@ export interface KeepOptions {
   readonly pinned?: boolean | undefined;
   /**
    * For data that cannot be loaded again: a full node evicts other entries first. Unlike `pinned`, it has no
-   * quota and never fails a write.
-   * @default false, but true for a value of up to 256 bytes that is set with `ifAbsent`
+   * quota and never fails a write. If it is left out, a value of up to 256 bytes that is set with `ifAbsent`
+   * outlasts cached values, but not those with `evictLast`.
+   * @default false
    */
   readonly evictLast?: boolean | undefined;
   /**
@@ -124,7 +125,7 @@ export interface SetOptions extends WriteOptions, KeepOptions {
 export interface IncrementOptions extends WriteOptions {
   /** Exempts the counter from eviction. `false` does not unpin a pinned counter. @default false */
   readonly pinned?: boolean | undefined;
-  /** As for `set`, if this call creates the entry. @default true */
+  /** As for `set` with `ifAbsent`, if this call creates the entry. @default false */
   readonly evictLast?: boolean | undefined;
   /** Time to live, if this call creates the entry. @default no expiry */
   readonly ttl?: Ttl | undefined;

@@ -38,11 +38,11 @@ export function encodeKept(
   { hashes, bytesMax, useRecords }: Encoding,
   origin = NOT_LOADED,
 ): EncodedValue & { readonly ttlMs: number } {
-  const { ttlMs, staleMs, isPinned, isEvictedLast = false } = keep;
+  const { ttlMs, staleMs, isPinned, isEvictedLast = false, isSheltered = false } = keep;
   const tags = storedTags(keep);
   checkTagCount(tags);
   const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax, useRecords);
-  const hasAttributes = isPinned || isEvictedLast || tags.length > 0;
+  const hasAttributes = isPinned || isEvictedLast || isSheltered || tags.length > 0;
   const isPlain = origin === NOT_LOADED && !hasAttributes && (ttlMs === 0 || staleMs === 0);
   if (isPlain) return { format: encoded.format, bytes: encoded.bytes, ttlMs };
   const metadata: Metadata = {
@@ -51,6 +51,7 @@ export function encodeKept(
     since: origin.since,
     isPinned,
     isEvictedLast,
+    isSheltered,
     isNegative: origin.isNothing === true,
     tags: tags.map((tag) => ({ hash: hashes.hash32(tag), text: encoder.encode(tag) })),
   };
@@ -69,7 +70,8 @@ export function creationMetadata(
   hashes: Hashes,
   added?: readonly string[],
 ): Uint8Array | undefined {
-  if (storedTags(keep).length === 0 && !keep.isPinned && !keep.isEvictedLast) return undefined;
+  if (storedTags(keep).length === 0 && !keep.isPinned && !keep.isEvictedLast && !keep.isSheltered)
+    return undefined;
   const second =
     added &&
     creationMetadata(resolveKeep({ tags: added }, { ...NO_KEEP, namespace: keep.namespace }), hashes);

@@ -59,8 +59,9 @@ export interface KeepPlan {
   /** The tags by which the views and namespaces around it remove its entries, in their stored form. */
   readonly outerTags: readonly string[];
   readonly isPinned: boolean;
-  /** `undefined` leaves it to the call: counters and short `ifAbsent` values are evicted last. */
+  /** `undefined` leaves it to the call: counters and short `ifAbsent` values are sheltered. */
   readonly isEvictedLast: boolean | undefined;
+  readonly isSheltered?: boolean;
 }
 
 export interface NearOptions {

@@ -18,12 +18,12 @@ import {
   asPinned,
   bareFormatOf,
   dataVersionOf,
-  EVICTED_LAST_HEADER,
   hasMetadata,
   isLock,
   isNegativeOrPlaceholder,
   keptUntil,
   metadataBytesOf,
+  SHELTERED_HEADER,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
 import { bucketsIn, contentOf } from "../shared/stored-buckets.ts";
@@ -184,7 +184,7 @@ function increment(
   // Adding 0 turns a sum of -0 into 0.
   const number = { value: utf8Bytes(String(sum + 0)), format: VALUE_FORMAT.number };
   // Only Redis commands ask for integers, and their message has no room for metadata.
-  const header = integersOnly ? EVICTED_LAST_HEADER : metadata;
+  const header = integersOnly ? SHELTERED_HEADER : metadata;
   const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: header }, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;
   return { type: "write", outcome: sum + 0, value, format, expiresAt };

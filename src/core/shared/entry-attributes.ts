@@ -11,6 +11,7 @@ import {
   hasMetadata,
   isEvictedLast,
   isPinned,
+  isSheltered,
   keptUntil,
   type Metadata,
   markAsCopy,
@@ -20,10 +21,12 @@ import {
   withMetadata,
 } from "./entry-metadata.ts";
 
-/** A value up to this size that is set only if absent may be a lock's token, and is evicted last. */
+/** A value up to this size that is set only if absent may be a lock's token, and outlasts cached values. */
 export const TOKEN_BYTES_MAX = 256;
 
-export type Attributes = Required<Pick<Metadata, "staleMs" | "tags" | "isPinned" | "isEvictedLast">>;
+export type Attributes = Required<
+  Pick<Metadata, "staleMs" | "tags" | "isPinned" | "isEvictedLast" | "isSheltered">
+>;
 
 type Encoded = Pick<Content, "format" | "value">;
 
@@ -32,6 +35,7 @@ export const NO_ATTRIBUTES: Attributes = Object.freeze({
   tags: [],
   isPinned: false,
   isEvictedLast: false,
+  isSheltered: false,
 });
 
 /** Returns a copy of the value's attributes; `undefined` if it has none. */
@@ -44,6 +48,7 @@ export function attributesOf({ format, value }: Encoded): Attributes | undefined
     tags,
     isPinned: isPinned({ format, value }),
     isEvictedLast: isEvictedLast({ format, value }),
+    isSheltered: isSheltered({ format, value }),
   };
   return isSameAttributes(attributes, NO_ATTRIBUTES) ? undefined : attributes;
 }
@@ -103,6 +108,7 @@ export function isSameAttributes(
     one.staleMs === other.staleMs &&
     one.isPinned === other.isPinned &&
     one.isEvictedLast === other.isEvictedLast &&
+    one.isSheltered === other.isSheltered &&
     one.tags.length === other.tags.length &&
     tagsBeyond(one, other).length === 0
   );

@@ -23,6 +23,7 @@ export function keptAttributes(entry: Content, set: Set, keeping: Keeping): Attr
     tags: keeping.keepsTags ? [...own.tags, ...tagsBeyond(held, own)] : own.tags,
     isPinned: own.isPinned || (keeping.keepsPinned && held.isPinned),
     isEvictedLast: own.isEvictedLast || (keeping.keepsEvictLast && held.isEvictedLast),
+    isSheltered: keeping.keepsEvictLast && held.isSheltered,
   };
 }
 

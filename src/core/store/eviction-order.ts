@@ -14,8 +14,26 @@
 // 2. Marked values that were used once do not push out values in use. They give way to the main queue, unless
 //    that has to make up for its own growth. So they outlast cached values, but a flood evicts only itself.
 // 3. The marked main queue gets no turn until marked values hold most of the evictable bytes.
+//
+// Counters and short values that are set only if absent are *sheltered*, unless the caller has chosen. There
+// may be one for every visitor, so they must not compete with sessions. They use the ordinary queues, and
+// move to the *shelter*, a FIFO queue, where an ordinary value would be evicted.
+//
+// 4. The shelter has the turn while it exceeds its share. So sheltered values outlast cached ones, and a
+//    flood of them takes only that share more than a flood of cached values does.
+// 5. The shelter counts towards the share that rule 2 leaves to values that were used once. It gives way
+//    before the marked ones do, unless those are a flood beyond that share.
 
-import { LAST_MAIN, LAST_SMALL, MAIN, NONE, type Queue, type SegmentLog, SMALL } from "./segment-log.ts";
+import {
+  LAST_MAIN,
+  LAST_SMALL,
+  MAIN,
+  NONE,
+  type Queue,
+  type SegmentLog,
+  SHELTER,
+  SMALL,
+} from "./segment-log.ts";
 
 /** The small queue's share of the bytes that it divides with the main queue. */
 export const SMALL_SHARE = 0.1;
@@ -23,6 +41,8 @@ export const SMALL_SHARE = 0.1;
 const LAST_SHARE = 0.75;
 /** Rule 2 leaves this share to marked values that were not used again, as a lock or an idempotency key. */
 const LAST_SMALL_SHARE = 0.2;
+/** The share for rule 4. Counters without a TTL can take it from cached values for good. */
+const SHELTER_SHARE = 0.1;
 /** A flood has ended when ordinary values of this share of the store have arrived without a marked one. */
 const QUIET_SHARE = 1 / 8;
 /** The main queue counts as growing if it takes this share of the small queue's segments. */
@@ -58,7 +78,8 @@ export class EvictionOrder {
 
   get evictableBytes(): number {
     const log = this.#log;
-    return log.liveBytes(SMALL) + log.liveBytes(MAIN) + log.liveBytes(LAST_SMALL) + log.liveBytes(LAST_MAIN);
+    const marked = log.liveBytes(LAST_SMALL) + log.liveBytes(LAST_MAIN);
+    return log.liveBytes(SMALL) + log.liveBytes(MAIN) + log.liveBytes(SHELTER) + marked;
   }
 
   /** Call when a value is stored that has not been used yet. */
@@ -70,6 +91,7 @@ export class EvictionOrder {
   /** Returns the segment to evict, and counts the turn; {@link NONE} if nothing is evictable. */
   next(): number {
     const log = this.#log;
+    if (log.liveBytes(SHELTER) > this.evictableBytes * SHELTER_SHARE) return log.oldest(SHELTER);
     const growth = Math.max(0, log.liveBytes(MAIN) - this.#mainBytes) / log.pool.segmentBytes;
     this.#mainBytes = log.liveBytes(MAIN);
     this.#mainTurns = Math.min(TURNS_SAVED_MAX, this.#mainTurns + growth * TURNS_PER_SEGMENT);
@@ -93,17 +115,20 @@ export class EvictionOrder {
     const [small, main] = [log.liveBytes(SMALL), log.liveBytes(MAIN)];
     const [lastSmall, lastMain] = [log.liveBytes(LAST_SMALL), log.liveBytes(LAST_MAIN)];
     const hasSurplus = lastSmall > this.evictableBytes * LAST_SMALL_SHARE;
+    const shelter = log.liveBytes(SHELTER);
+    const isCrowded = lastSmall + shelter > this.evictableBytes * LAST_SMALL_SHARE;
     if (lastSmall + lastMain > this.evictableBytes * LAST_SHARE) {
       if (hasSurplus) return this.#firstOf(SMALL, LAST_SMALL);
-      return small > (small + main + lastMain) * SMALL_SHARE ? SMALL : this.#firstOf(MAIN, LAST_MAIN);
+      if (small > (small + main + lastMain) * SMALL_SHARE) return SMALL;
+      return isCrowded ? SHELTER : this.#firstOf(MAIN, LAST_MAIN);
     }
-    if (small > (small + main) * SMALL_SHARE) return SMALL;
+    if (small > (small + main + shelter) * SMALL_SHARE) return SMALL;
     const isFlooded = this.#quietBytes < log.pool.countMax * log.pool.segmentBytes * QUIET_SHARE;
-    if (!hasSurplus || (isFlooded ? this.#mainTurns >= 1 : this.#isMainGrowing)) return MAIN;
-    // The small queue hovers around its share, which must not cost marked values.
-    return !isFlooded && small > ((small + main) * SMALL_SHARE) / 2
-      ? SMALL
-      : this.#firstOf(SMALL, LAST_SMALL);
+    if (!isCrowded || (isFlooded ? this.#mainTurns >= 1 : this.#isMainGrowing)) return MAIN;
+    if (isFlooded && hasSurplus) return this.#firstOf(SMALL, LAST_SMALL);
+    // The small queue hovers around its share, which must not cost marked values. Nor must the shelter.
+    if (small > ((small + main) * SMALL_SHARE) / 2) return SMALL;
+    return shelter > 0 ? SHELTER : this.#firstOf(SMALL, LAST_SMALL);
   }
 
   /** See rule 1. The marked queue must not be empty. */

@@ -16,7 +16,7 @@ import { assert } from "../../base/assert.ts";
 import { DEAD, sizeAt } from "./record-layout.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** IDs of the segment queues. Only values in the small and main queues are evicted (`eviction-order.ts`). */
+/** IDs of the segment queues. `eviction-order.ts` names those whose values are evicted. */
 export const PINNED = 1;
 export const SMALL = 2;
 export const MAIN = 3;
@@ -25,7 +25,8 @@ export const TRANSACTIONS = 5;
 export const LOCKS = 6;
 export const LAST_SMALL = 7;
 export const LAST_MAIN = 8;
-const QUEUE_COUNT = 9;
+export const SHELTER = 9;
+const QUEUE_COUNT = 10;
 export type Queue =
   | typeof PINNED
   | typeof SMALL
@@ -34,7 +35,8 @@ export type Queue =
   | typeof TRANSACTIONS
   | typeof LOCKS
   | typeof LAST_SMALL
-  | typeof LAST_MAIN;
+  | typeof LAST_MAIN
+  | typeof SHELTER;
 
 /** Words in a CPU cache line. */
 const LINE_WORDS = 16;

@@ -6,8 +6,8 @@
 //   same age, which frees the dead bytes. Preferred when it frees enough, because eviction lowers the hit
 //   ratio.
 // - Eviction by S3-FIFO, of the segment that `eviction-order.ts` names: used values move to the main queue.
-//   The rest are evicted, and the ghost queue remembers those evicted from a small queue. The queues of
-//   pinned entries, locks and transactions are only ever compacted.
+//   The rest are evicted or move to the shelter, and the ghost queue remembers those evicted from there or
+//   from a small queue. The queues of pinned entries, locks and transactions are only ever compacted.
 //
 // A load is stored only over its placeholder, which nobody reads. So a recent one goes round the small queue
 // again: otherwise the first rows of a list would evict the placeholders of the others. Loads that find
@@ -16,11 +16,22 @@
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
 import { assert } from "../../base/assert.ts";
+import { VALUE_FORMAT } from "../messages/values.ts";
+import { isSheltered } from "../shared/entry-metadata.ts";
 import { EvictionOrder, SMALL_SHARE } from "./eviction-order.ts";
 import { GhostQueue } from "./ghost-queue.ts";
-import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./record-layout.ts";
+import { CHUNK, DEAD, formatAt, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
-import { FIRST_OFFSET, LAST_MAIN, LAST_SMALL, MAIN, NONE, SMALL, TOMBSTONES } from "./segment-log.ts";
+import {
+  FIRST_OFFSET,
+  LAST_MAIN,
+  LAST_SMALL,
+  MAIN,
+  NONE,
+  SHELTER,
+  SMALL,
+  TOMBSTONES,
+} from "./segment-log.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
 /** Compaction starts when this share of the log's bytes belongs to deleted or overwritten records. */
@@ -39,6 +50,8 @@ const COST_PER_USE = 2 ** 20;
  * otherwise be evicted because ordinary values of the same use were spared just before.
  */
 const LAST_SMALL_COST_PER_USE = 4 * COST_PER_USE;
+/** Filling the shelter frees nothing. A search that has added this much to it evicts such values instead. */
+const SHELTER_GROWTH_BYTES_MAX = 2 ** 20;
 /** The most segments compacted in a row before eviction starts, because compaction may free nothing. */
 const COMPACTIONS_MAX = 4;
 /** If this many compactions in a row free no segment, the gaps are only the unused tails of segments. */
@@ -66,6 +79,7 @@ interface Policy {
   readonly usesEvicted: number;
   /** False once a search for room has taken long, as it does if the small queue holds only placeholders. */
   readonly sparesLoads: boolean;
+  readonly shelters: boolean;
 }
 
 /** Frees segments by compaction or S3-FIFO eviction. */
@@ -108,11 +122,13 @@ export class SegmentReclaimer {
   work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
     let rest = cost;
     while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
-      rest -= this.#empty(rest, { usesEvicted: 0, sparesLoads: true });
+      rest -= this.#empty(rest, { usesEvicted: 0, sparesLoads: true, shelters: true });
   }
 
   /** Works until `segments` segments are free. Returns false if that is impossible. */
   free(segments: number): boolean {
+    const { log } = this.#recordTable;
+    const shelterBytesMax = log.liveBytes(SHELTER) + SHELTER_GROWTH_BYTES_MAX;
     let [cost, lastSmallCost] = [0, 0];
     let futile = 0;
     let freeMax = this.#pool.freeCount;
@@ -120,12 +136,13 @@ export class SegmentReclaimer {
     for (let round = 0; this.#pool.freeCount < segments; round++) {
       if (round >= roundsMax || futile >= FUTILE_COMPACTIONS_MAX) return false;
       if (!this.#hasVictim() && !this.#choose(round >= COMPACTIONS_MAX)) return false;
-      const isLastSmall = this.#recordTable.log.queueOfSegment(this.#victim) === LAST_SMALL;
+      const isLastSmall = log.queueOfSegment(this.#victim) === LAST_SMALL;
       const usesEvicted = Math.floor(
         isLastSmall ? lastSmallCost / LAST_SMALL_COST_PER_USE : cost / COST_PER_USE,
       );
       const sparesLoads = usesEvicted === 0 && round < this.#pool.inUse;
-      const work = this.#empty(Number.POSITIVE_INFINITY, { usesEvicted, sparesLoads });
+      const shelters = log.liveBytes(SHELTER) < shelterBytesMax;
+      const work = this.#empty(Number.POSITIVE_INFINITY, { usesEvicted, sparesLoads, shelters });
       if (isLastSmall) lastSmallCost += work;
       else cost += work;
       futile = this.#isEvicting || this.#pool.freeCount > freeMax ? 0 : futile + 1;
@@ -221,7 +238,7 @@ export class SegmentReclaimer {
     return Math.max(cost, 1);
   }
 
-  #dispose(ref: number, words: Int32Array, at: number, { usesEvicted, sparesLoads }: Policy): void {
+  #dispose(ref: number, words: Int32Array, at: number, { usesEvicted, sparesLoads, shelters }: Policy): void {
     const { log } = this.#recordTable;
     if (this.#recordTable.isOrphan(words, at)) {
       log.kill(ref);
@@ -264,18 +281,28 @@ export class SegmentReclaimer {
       return;
     }
     if (!isKept && (uses <= usesEvicted || !mayMove)) {
-      this.evict(entry);
+      const mayShelter = shelters && mayMove && (queue === SMALL || queue === MAIN);
+      if (mayShelter && this.#isSheltered(entry)) {
+        if (!isChunk) this.#handlers.onMoving(ref);
+        this.#recordTable.move(ref, SHELTER, undefined);
+      } else this.evict(entry);
       return;
     }
     if (!isChunk) this.#handlers.onMoving(ref);
     const moved = this.#recordTable.move(
       ref,
-      queue === SMALL || queue === MAIN ? MAIN : LAST_MAIN,
+      queue === LAST_SMALL || queue === LAST_MAIN ? LAST_MAIN : MAIN,
       undefined,
     );
     if (isChunk || isKept) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
     if (uses === 1) this.#handlers.onIdle(moved);
+  }
+
+  #isSheltered(entry: number): boolean {
+    const { log } = this.#recordTable;
+    const isPacked = formatAt(log.wordsOf(entry), log.wordOf(entry)) === VALUE_FORMAT.msgpack;
+    return isPacked && isSheltered(this.#recordTable.valuePrefixOf(entry));
   }
 
   /** Whether there is a free segment to move a record to. If not, the record cannot be kept. */
@@ -290,7 +317,7 @@ export class SegmentReclaimer {
     const bytes = this.order.evictableBytes;
     this.#handlers.onEvicted(ref);
     this.#recordTable.remove(ref);
-    if (queue !== SMALL && queue !== LAST_SMALL) return;
+    if (queue !== SMALL && queue !== LAST_SMALL && queue !== SHELTER) return;
     this.ghosts.resize(this.#recordTable.ledger.total);
     this.ghosts.remember(hash, { share: 1 - this.order.evictableBytes / bytes });
   }

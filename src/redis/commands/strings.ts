@@ -6,7 +6,7 @@ import { isLongKey } from "../../io/long-redis-keys.ts";
 import { readSnapshot } from "../atomic/snapshot-read.ts";
 import { type Call, callAll, forAll } from "../calls/command-call.ts";
 import type { KeyHandler } from "../calls/command-context.ts";
-import { evictedLast, lockAttributes } from "../keyspace/evicted-last.ts";
+import { counterAttributes, lockAttributes } from "../keyspace/evicted-last.ts";
 import { failureOf } from "../keyspace/fan-out.ts";
 import type { Answer, Keyspace, Waiter } from "../keyspace/keyspace.ts";
 import type { Attributed } from "../keyspace/stored-content.ts";
@@ -258,9 +258,9 @@ function decideAdd(stored: StoredEntry | undefined, by: bigint) {
   return { reply: sum, write: keepingTtl(stored, Buffer.from(String(sum)), format) };
 }
 
-/** Has a new counter evicted last. */
+/** Has a new counter sheltered from eviction. */
 function asCounter(key: string, stored: StoredEntry | undefined, { reply, write }: Required<Edit>): Edit {
-  return { reply, write: stored === undefined ? { ...write, attributes: evictedLast(key) } : write };
+  return { reply, write: stored === undefined ? { ...write, attributes: counterAttributes(key) } : write };
 }
 
 function negatedArgument(call: Call): bigint {

@@ -26,7 +26,7 @@ import { isLongKey } from "../../io/long-redis-keys.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "../protocol/values.ts";
 import { CollectionDrafts } from "./collection-drafts.ts";
-import { evictedLast } from "./evicted-last.ts";
+import { counterAttributes } from "./evicted-last.ts";
 import { askAll, failureOf } from "./fan-out.ts";
 import type { Answer, Got, Keyspace, Waiter, Wanted } from "./keyspace.ts";
 import type { Attributed } from "./stored-content.ts";
@@ -341,7 +341,7 @@ export class KeyView implements Keyspace {
         value: value ?? NO_BYTES,
         version,
         expiresAt,
-        attributes: isNewCounter ? evictedLast(key) : found ? attributes : undefined,
+        attributes: isNewCounter ? counterAttributes(key) : found ? attributes : undefined,
         source: change.source ?? (entry.found ? entry.source : undefined),
         dataVersion: entry.found ? (entry.dataVersion ?? entry.version) : 0,
       });

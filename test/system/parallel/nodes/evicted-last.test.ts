@@ -32,23 +32,31 @@ const commands =
   (key) =>
     Promise.all(lines.map((line) => redis.call(...(line.replace(/\bKEY\b/, key).split(" ") as [string]))));
 
-test.each<[string, boolean, Write]>([
-  ["increment", true, (key) => cache.increment(key)],
-  ["increment in a transaction", true, (key) => cache.transaction((tx) => tx.increment(key))],
-  ["increment with evictLast: false", false, (key) => cache.increment(key, 1, { evictLast: false })],
+const SHELTERED: readonly [string, Write][] = [
+  ["increment", (key) => cache.increment(key)],
+  ["increment in a transaction", (key) => cache.transaction((tx) => tx.increment(key))],
   [
-    "increment in a view without it",
-    false,
-    (key) => cache.view("key:", { evictLast: false }).increment(key.slice(4)),
+    "increment, and set with keepTtl",
+    (key) => cache.increment(key).then(() => cache.set(key, 5, { keepTtl: true, tags: ["t"] })),
   ],
-  ["set with ifAbsent", true, (key) => cache.set(key, "x".repeat(256), { ifAbsent: true, tags: ["t"] })],
-  ["set of a long value with ifAbsent", false, (key) => cache.set(key, "x".repeat(257), { ifAbsent: true })],
-  ["set with evictLast: false", false, (key) => cache.set(key, 1, { ifAbsent: true, evictLast: false })],
+  ["set with ifAbsent", (key) => cache.set(key, "x".repeat(256), { ifAbsent: true, tags: ["t"] })],
+  ["rateLimit", (key) => cache.rateLimit(key, { limit: 5, per: "1d" })],
+  ["INCR", commands("incr KEY")],
+  ["DECRBY in MULTI", commands("multi", "decrby KEY 2", "expire KEY 900", "exec")],
+  ["INCRBY past 2^53", commands("incrby KEY 9007199254740993")],
+  ["INCRBYFLOAT", commands("incrbyfloat KEY 0.5")],
+];
+
+test.each<[string, boolean, Write]>([
+  ...SHELTERED.map(([name, write]): [string, boolean, Write] => [name, false, write]),
+  ["increment with evictLast: true", true, (key) => cache.increment(key, 1, { evictLast: true })],
+  [
+    "increment in a view with it",
+    true,
+    (key) => cache.view("key:", { evictLast: true }).increment(key.slice(4)),
+  ],
   ["set", false, (key) => cache.set(key, 1)],
-  ["INCR", true, commands("incr KEY")],
-  ["DECRBY in MULTI", true, commands("multi", "decrby KEY 2", "expire KEY 900", "exec")],
-  ["INCRBY past 2^53", true, commands("incrby KEY 9007199254740993")],
-  ["INCRBYFLOAT", true, commands("incrbyfloat KEY 0.5")],
+  ["SET with NX", true, commands("set KEY 1 NX")],
   ["SADD", true, commands("sadd KEY a")],
   ["HSET", false, commands("hset KEY a 1")],
   ["HSET in MULTI", false, commands("multi", "hset KEY a 1", "expire KEY 900", "exec")],
@@ -80,6 +88,41 @@ test("INCR refuses a fraction at every node", async () => {
 });
 
 const VALUE = "x".repeat(3_000);
+
+test("counters and short ifAbsent values outlast cached values, unless evictLast is false", async () => {
+  const keys = SHELTERED.map(() => newKeys(4));
+  await Promise.all(SHELTERED.flatMap(([, write], index) => keys[index]!.map(write)));
+  const cached = newKeys(3);
+  await cache.increment(cached[0]!, 1, { evictLast: false });
+  await cache.set(cached[1]!, 1, { ifAbsent: true, evictLast: false });
+  await cache.set(cached[2]!, "x".repeat(257), { ifAbsent: true });
+
+  // Only values that are read again make the main queue move, where a second write puts a counter.
+  for (let round = 0; round < 150; round++) {
+    const batch = newKeys(50);
+    await Promise.all(batch.map((key) => cache.set(key, VALUE)));
+    await cache.getMany(batch);
+  }
+
+  for (const [index, [name]] of SHELTERED.entries())
+    expect(await cache.getMany(keys[index]!), name).not.toContain(undefined);
+  expect(await cache.getMany(cached)).toEqual([undefined, undefined, undefined]);
+});
+
+test("a flood of counters and ifAbsent values evicts no idle session", async () => {
+  await cache.clear();
+  const sessions = newKeys(50);
+  await Promise.all(sessions.map((key) => cache.set(key, VALUE, { evictLast: true })));
+
+  for (let round = 0; round < 150; round++) {
+    const keys = newKeys(50).map((key) => key.padEnd(1_000, "x"));
+    await Promise.all(
+      keys.map((key) => (round % 2 === 0 ? cache.increment(key) : cache.set(key, 1, { ifAbsent: true }))),
+    );
+  }
+
+  expect((await cache.getMany(sessions)).filter((value) => value === undefined).length).toBe(0);
+});
 
 test.each<[string, Write]>([
   ["set with evictLast", (key) => cache.set(key, VALUE, { evictLast: true })],

@@ -1,4 +1,4 @@
-// Tests which values a full store keeps when some are marked as evicted last.
+// Tests which values a full store keeps when some are marked as evicted last, or sheltered.
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -8,6 +8,7 @@ import { VALUE_FORMAT } from "../../../../src/core/messages/values.ts";
 import {
   copySourceOf,
   isEvictedLast,
+  isSheltered,
   loadMsOf,
   loadPlaceholder,
   type Metadata,
@@ -34,6 +35,7 @@ function bytesWith(metadata: Partial<Metadata>, size = 900): Uint8Array {
 
 const ORDINARY = bytesWith({});
 const LAST = bytesWith({ isEvictedLast: true });
+const SHELTERED = bytesWith({ isSheltered: true });
 
 let version = 0;
 
@@ -75,11 +77,13 @@ class Filler {
 }
 
 /** New keys that take a percentage of the store. */
-const batches = fc.record({
-  isEvictedLast: fc.boolean(),
-  size: fc.constantFrom(100, 900, 3_000),
-  percent: fc.integer({ min: 1, max: 30 }),
-});
+const batchesOf = (...kinds: Partial<Metadata>[]) =>
+  fc.record({
+    kind: fc.constantFrom(...kinds),
+    size: fc.constantFrom(100, 900, 3_000),
+    percent: fc.integer({ min: 1, max: 30 }),
+  });
+const batches = batchesOf({}, { isEvictedLast: true }, { isSheltered: true });
 
 test("a marked value is never evicted before an unmarked one with the same use", () => {
   const steps = fc.record({ batch: batches, reads: fc.nat(3), twinReads: fc.nat(3), revisit: fc.nat(60) });
@@ -91,7 +95,7 @@ test("a marked value is never evicted before an unmarked one with the same use",
       filler.read(twins.at(-1)!, twinReads);
       filler.read(twins[revisit] ?? [], 1);
       for (let done = 0; done < batch.percent; done++) {
-        filler.read(filler.write(bytesWith(batch, batch.size), 0.01), reads);
+        filler.read(filler.write(bytesWith(batch.kind, batch.size), 0.01), reads);
         const wronged = twins.find(([marked, unmarked]) => filler.has(unmarked!) && !filler.has(marked!));
         if (wronged !== undefined) expect.unreachable(`step ${twins.indexOf(wronged)} lost its marked value`);
       }
@@ -99,6 +103,68 @@ test("a marked value is never evicted before an unmarked one with the same use",
   });
 
   fc.assert(property, { numRuns: budget(150, 8) });
+});
+
+test("a sheltered value is never evicted before unmarked ones with the same use", () => {
+  const steps = fc.record({ batch: batches, reads: fc.nat(3), twinReads: fc.nat(3) });
+  const property = fc.property(fc.array(steps, { minLength: 15, maxLength: 40 }), (plan) => {
+    const filler = new Filler();
+    const triplets: (readonly string[])[] = [];
+    for (const { batch, reads, twinReads } of plan) {
+      // It shares its segment, and so its turn, with at least one of its neighbours.
+      const keys = [ORDINARY, SHELTERED, ORDINARY].map((bytes) => filler.set(`key:${version}`, bytes));
+      triplets.push(filler.read(keys, twinReads));
+      for (let done = 0; done < batch.percent; done++) {
+        filler.read(filler.write(bytesWith(batch.kind, batch.size), 0.01), reads);
+        const wronged = triplets.findIndex(
+          ([a, b, c]) => filler.has(a!) && !filler.has(b!) && filler.has(c!),
+        );
+        if (wronged >= 0) expect.unreachable(`step ${wronged} lost its sheltered value`);
+      }
+    }
+  });
+
+  fc.assert(property, { numRuns: budget(100, 8) });
+});
+
+test("sheltered and ordinary values, however they are used, evict no idle marked value", () => {
+  const steps = fc.record({ batch: batchesOf({}, { isSheltered: true }), reads: fc.nat(3) });
+  const idle = fc.record({ percent: fc.integer({ min: 1, max: 45 }), reads: fc.nat(1) });
+  const property = fc.property(idle, fc.array(steps, { minLength: 15, maxLength: 30 }), (sessions, plan) => {
+    const filler = new Filler();
+    const marked = filler.read(filler.write(LAST, sessions.percent / 100), sessions.reads);
+
+    for (const { batch, reads } of plan)
+      for (let done = 0; done < batch.percent; done++)
+        filler.read(filler.write(bytesWith(batch.kind, batch.size), 0.01), reads);
+
+    expect(filler.missing(marked).length).toBe(0);
+  });
+
+  fc.assert(property, { numRuns: budget(100, 8) });
+});
+
+test.each([0, 2])(
+  "a store keeps unread sheltered values while others with %i reads pass through",
+  (reads) => {
+    const filler = new Filler();
+    const sheltered = filler.write(SHELTERED, 0.06);
+
+    for (let round = 0; round < 100; round++) filler.read(filler.write(ORDINARY, 0.05), reads);
+    filler.write(LAST, 3);
+
+    expect(filler.missing(sheltered)).toEqual([]);
+  },
+);
+
+test("sheltered values that are no longer used leave most of the store to a new working set", () => {
+  const filler = new Filler();
+  for (let round = 0; round < 40; round++) filler.read(filler.write(SHELTERED, 0.05), 1);
+
+  const used = filler.write(ORDINARY, 0.6);
+  for (let round = 0; round < 20; round++) for (const key of filler.missing(used)) filler.set(key, ORDINARY);
+
+  expect(filler.missing(used).length).toBe(0);
 });
 
 test("values that are used once, marked or not, push out no value in use", () => {
@@ -109,13 +175,13 @@ test("values that are used once, marked or not, push out no value in use", () =>
   const floods = fc.array(batches, { minLength: 15, maxLength: 30 });
   const property = fc.property(inUse, floods, fc.nat(5), ({ percent, markedShare }, flood, earlier) => {
     const filler = new Filler();
-    for (const batch of flood.slice(0, earlier)) filler.write(bytesWith(batch, batch.size), 0.05);
+    for (const batch of flood.slice(0, earlier)) filler.write(bytesWith(batch.kind, batch.size), 0.05);
     const used = [
       ...filler.read(filler.write(LAST, (percent / 100) * markedShare), 3),
       ...filler.read(filler.write(ORDINARY, (percent / 100) * (1 - markedShare)), 3),
     ];
 
-    for (const batch of flood) filler.write(bytesWith(batch, batch.size), batch.percent / 100);
+    for (const batch of flood) filler.write(bytesWith(batch.kind, batch.size), batch.percent / 100);
 
     expect(filler.missing(used).length).toBe(0);
   });
@@ -195,6 +261,12 @@ test("a marked value stays marked when it is copied in packed form, as from a sn
   for (let round = 0; round < 50; round++) target.missing(target.write(ORDINARY, 0.1));
 
   expect(target.missing(marked)).toEqual([]);
+});
+
+test("a sheltered value stays so with a data version, and one that was loaded in 1 ms is not sheltered", () => {
+  expect(isSheltered(withDataVersion({ format, value: SHELTERED }, 5))).toBe(true);
+  const loaded = { format, value: bytesWith({ loadMs: 1, since: 5 }) };
+  expect([loaded, withDataVersion(loaded, 0), withDataVersion(loaded, 7)].filter(isSheltered)).toEqual([]);
 });
 
 test("the mark changes no other field of the header, and outlasts a copy mark and a data version", () => {
