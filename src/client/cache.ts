@@ -419,8 +419,7 @@ export class Cache<V = unknown> {
 
   /**
    * Takes tokens from the key's token bucket, if it has enough. The key's replicas decide atomically, on the
-   * cluster's clock. A key has a bucket for each `per`. It outlasts cached values, and expires when all
-   * are full.
+   * cluster's clock. A key has a bucket for each `per`. It is evicted last, and expires when all are full.
    *
    * @throws {CacheError} ERR_WRONG_TYPE when the key holds something else; ERR_TOO_LARGE for a ninth `per`
    * @example

@@ -12,8 +12,8 @@ import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
   appendixOf,
   bareValue,
+  EVICTED_LAST_HEADER,
   hasMetadata,
-  SHELTERED_HEADER,
   withAppendix,
   withMetadataOf,
 } from "./entry-metadata.ts";
@@ -65,7 +65,7 @@ export function contentOf(buckets: readonly Bucket[], before: Pick<Content, "for
   );
   const value = utf8Bytes(`bucket:${last.missing}/${partsPerToken(last)}@${last.atMs}`);
   const header = withAppendix(
-    hasMetadata(before.format, before.value) ? before.value : SHELTERED_HEADER,
+    hasMetadata(before.format, before.value) ? before.value : EVICTED_LAST_HEADER,
     utf8Bytes(ruleText(last) + others.join("")),
   );
   const { msgpack, text } = VALUE_FORMAT;

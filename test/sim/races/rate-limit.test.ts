@@ -59,8 +59,7 @@ test("a bucket takes a view's prefix and tags, but not its TTL or pinning, and i
     await sleep(5_000);
 
     const entry = await cache.getEntry("v:k");
-    expect(entry).toMatchObject({ value: expect.stringMatching(/^bucket:/), tags: ["t"] });
-    expect(entry?.evictLast).toBeUndefined();
+    expect(entry).toMatchObject({ value: expect.stringMatching(/^bucket:/), tags: ["t"], evictLast: true });
     expect(entry?.pinned).toBeUndefined();
   });
 });

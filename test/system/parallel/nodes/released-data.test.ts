@@ -157,12 +157,12 @@ test.each(SOURCES)("a node has the long, added and inherited tags from the %s of
 });
 
 test.each(SOURCES)(
-  "a node evicts a counter and a token last if they are from the %s of 0.12.0",
+  "a counter and a token have no evictLast if they are from the %s of 0.12.0",
   async (source) => {
     const { cache } = await load("0.12.0/features", source);
 
-    expect(await cache.getEntry("counter")).toMatchObject({ value: 41, evictLast: true });
-    expect(await cache.getEntry("token")).toMatchObject({ value: "t", evictLast: true });
+    expect(await cache.getEntry("counter")).toEqual({ value: 41, version: expect.any(Number) });
+    expect(await cache.getEntry("token")).toEqual({ value: "t", version: expect.any(Number) });
   },
 );
 
