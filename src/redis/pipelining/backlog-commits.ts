@@ -31,11 +31,9 @@ import { type Batch, bytesOf, COMMAND_BYTES_MAX, commandsOf, findBatch, type Ste
 import { BatchKeyspace } from "./batch-keyspace.ts";
 import { runOnView } from "./batch-runner.ts";
 
-const ATTEMPTS_MAX = 5;
+const ATTEMPTS_MAX = 8;
 /** A turn of invariant 3 is the reservation of a key with this prefix. Nothing is stored under it. */
 const TURN = "\0\0turn";
-/** The round whose conflict makes a long batch reserve its keys. Before it, a rival may lack its turn. */
-const RESERVING_ROUND = 2;
 /** Fewer commands finish sooner one at a time than in further attempts. */
 const LONG_BATCH_STEPS = 24;
 /** How long a node keeps the precautions of invariant 3. Its first attempts would otherwise all be lost. */
@@ -175,9 +173,11 @@ export class BacklogCommits {
       release(keyspace, [...reserved.filter((key) => !written?.has(key)), ...held]);
       if (outcome.kind !== "conflict") return outcome;
       if (keys.length === 1) continue;
+      // In the attempt after the first conflict, the rival may not have begun to take turns.
+      const hasLostTurn = turn !== undefined && round !== 1;
       const precaution = {
         untilMs: monotonicMs() + PRECAUTION_MS,
-        reserves: reserves || round >= RESERVING_ROUND,
+        reserves: reserves || (hasLostTurn && !isShort),
       };
       for (const key of keys) this.#precautions.set(key, precaution);
       if (isShort && turn !== undefined && !reserves) break;
