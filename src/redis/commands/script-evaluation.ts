@@ -5,11 +5,12 @@
 // the entries as the one before left them, and finds its result ready when its turn comes.
 
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { isSameAttributes } from "../../core/shared/entry-attributes.ts";
 import { nextTurn } from "../../io/time/real-timers.ts";
 import type { AtomicRun } from "../atomic/optimistic-commit.ts";
 import type { Call } from "../calls/command-call.ts";
 import type { Context, ViewRun } from "../calls/command-context.ts";
-import { lockAttributes } from "../keyspace/evicted-last.ts";
+import { counterAttributes, lockAttributes } from "../keyspace/evicted-last.ts";
 import { ask } from "../keyspace/fan-out.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { KeyView } from "../keyspace/transaction-view.ts";
@@ -160,7 +161,11 @@ export class ScriptEvaluation implements AtomicRun<Reply> {
     for (const [key, entry] of result.writeSet) {
       if (++count % WRITES_PER_TURN === 0) await nextTurn();
       const isString = entry.format !== VALUE_FORMAT.msgpack;
-      const attributes = entry.attributes ?? (isString ? lockAttributes(key, entry.value) : undefined);
+      // A short string is evicted last even if it began as a counter.
+      const isUnmarked =
+        entry.attributes === undefined || isSameAttributes(entry.attributes, counterAttributes(key));
+      const attributes =
+        (isString && isUnmarked ? lockAttributes(key, entry.value) : undefined) ?? entry.attributes;
       const put = { type: "put", ...entry, attributes, condition: "none", ifVersion: 0 } as const;
       await ask((waiter) => view.write(key, put, waiter));
     }

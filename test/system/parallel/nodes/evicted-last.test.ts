@@ -58,6 +58,7 @@ test.each<[string, boolean, Write]>([
   ["rateLimit", true, (key) => cache.rateLimit(key, { limit: 5, per: "1d" })],
   ["SET with NX", true, commands("set KEY 1 NX")],
   ["SADD", true, commands("sadd KEY a")],
+  ["INCR in a script", true, commands("eval return(redis.call('incr',KEYS[1])) 1 KEY")],
   ["HSET", false, commands("hset KEY a 1")],
   ["HSET in MULTI", false, commands("multi", "hset KEY a 1", "expire KEY 900", "exec")],
   ["HSET in a script", false, commands("eval return(redis.call('hset',KEYS[1],'a',1)) 1 KEY")],
