@@ -121,8 +121,8 @@ test("SUNION past the limit is refused before it reads a member, also in MULTI",
   const copied = vi.spyOn(RecordTable.prototype, "entryOf");
 
   const line = `sunion ${keys.join(" ")}`;
-  for (const reply of [await redis.ask(line), await transact(redis, [line])])
-    expect(reply).toContain("-ERR one command may read at most 16777216 bytes");
+  expect(await redis.ask(line)).toContain("-ERR one command may read at most 16777216 bytes");
+  expect(await transact(redis, [line])).toMatch(/^-EXECABORT .*one command may read at most 16777216 bytes/);
 
   // Hinted handoff may still be reading a few of the sets.
   expect(copied.mock.calls.length).toBeLessThan(keys.length);
