@@ -1,5 +1,6 @@
 // Mutants of the steps of a ring change. `controls.ts` lists them.
 
+import { SlotStates } from "../../../src/core/cluster/slot-states.ts";
 import { GossipSender } from "../../../src/core/membership/gossip-sender.ts";
 import { isInTransit, recordsOf } from "../../../src/core/messages/members.ts";
 import { PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
@@ -17,7 +18,18 @@ class SingleStepper extends WrappedNode {
 
 /** After it has committed a step, tells itself that the members in transit have settled. */
 class HastyArbiter extends WrappedNode {
+  /** Also skips the pause between steps, because a simulated copy nearly always ends within it. */
   override step(input: Input, now: Now): readonly Effect[] {
+    const original = Object.getOwnPropertyDescriptor(SlotStates.prototype, "hasWritten")!;
+    Object.defineProperty(SlotStates.prototype, "hasWritten", { get: () => false });
+    try {
+      return this.#step(input, now);
+    } finally {
+      Object.defineProperty(SlotStates.prototype, "hasWritten", original);
+    }
+  }
+
+  #step(input: Input, now: Now): readonly Effect[] {
     const before = this.view?.ring;
     const effects = super.step(input, now);
     const ring = this.view?.ring;
