@@ -11,7 +11,7 @@ import { newStore } from "./fixture.ts";
 const FIXTURES = join(import.meta.dirname, "../../support/fixtures");
 
 test.each([
-  ["0.9.0", "1bf9bffcd15a4771"],
+  ["0.9.0", /^1bf9bffcd15a4771$/],
   ["0.11.0", /^[0-9a-f]{16}$/],
   ["0.12.0", /^[0-9a-f]{16}$/],
 ])(
