@@ -16,16 +16,20 @@ export type Mark =
   | "warm-up cancelled by a rejoin"
   | "late write under an early ballot"
   | "isolation ends without a ring"
+  | "absence hidden by a full purge log"
   | "displaced node meets restarted members"
   | "displaced node finds its namesake awaited";
 
-let listener: ((name: Mark) => void) | undefined;
+/** `entry` names the version that the branch decides on, if any. */
+type Listener = (name: Mark, entry?: { readonly key: string; readonly version: number }) => void;
 
-export function mark(name: Mark, isReached = true): void {
-  if (isReached) listener?.(name);
+let listener: Listener | undefined;
+
+export function mark(name: Mark, isReached = true, entry?: Parameters<Listener>[1]): void {
+  if (isReached) listener?.(name, entry);
 }
 
 /** Replaces the one listener. */
-export function listenToMarks(next: (name: Mark) => void): void {
+export function listenToMarks(next: Listener): void {
   listener = next;
 }

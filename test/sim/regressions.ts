@@ -78,6 +78,12 @@ export const REGRESSIONS: Readonly<
     seed: 9900009,
     fault: "a node that woke to find its name taken reported that it had discarded all slots",
   },
+  "absence hidden by a full purge log": {
+    scenario: "locks",
+    seed: 270109574,
+    fault:
+      "the checker rejected a miss that the manual allows when a purge log is full and a replica is lost",
+  },
   "displaced node meets restarted members": {
     scenario: "leftover",
     seed: 43,

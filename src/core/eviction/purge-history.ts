@@ -5,6 +5,7 @@
 // highest version is known, from a snapshot or a slot copy: the *inherited floor*.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { AbsenceCause, AbsenceQuery } from "../messages/eviction-notices.ts";
 import type { Entry } from "../messages/values.ts";
@@ -111,6 +112,7 @@ export class PurgeHistory {
     if (order >= 0) return order > 0 && mayBeAsync ? "gone" : "superseded";
     const hasConfirmed = (holder: MemberId) => log.unconfirmedFloor(holder, slot) < version;
     if (holders.some(hasConfirmed)) return log.covers(askedAt) ? "missed" : "retry";
+    mark("absence hidden by a full purge log", holders.length > 0, question);
     return mayBeAsync && !isUnevictable ? "gone" : "unsure";
   }
 }

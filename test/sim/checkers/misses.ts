@@ -1,6 +1,11 @@
 // Checks that every miss of an acknowledged key has a cause: a delete, or the expiry or eviction of a value
-// that no acknowledged write had replaced when the read began. The eviction of other keys is not a cause.
+// that no acknowledged write had replaced when the read began. The eviction of other keys is not a cause,
+// except at the limit of the purge log (docs/api/limits.md, "Node memory").
 
+import { slotOfKey } from "../../../src/base/hashing/hash.ts";
+import { majorityOf } from "../../../src/core/cluster/cluster-view.ts";
+import type { Entry } from "../../../src/core/messages/values.ts";
+import { bareValue, isEvictionExempt } from "../../../src/core/shared/entry-metadata.ts";
 import type { World } from "../world/world.ts";
 import { describeRecorded, type Recorded } from "./history.ts";
 import { Violation } from "./violation.ts";
@@ -26,6 +31,24 @@ export class EvictedValues {
   of(key: string): readonly Eviction[] {
     return this.#byKey.get(key) ?? [];
   }
+}
+
+/**
+ * Called when a replica lacks a version, and its purge log has overflowed so that it cannot rule out having
+ * purged a newer one. An ordinary value may then be discarded, unless a quorum of its holders is reachable.
+ */
+export function noteUnprovenValue(world: World, { key, version }: Pick<Entry, "key" | "version">): void {
+  const { running, network } = world;
+  const slot = slotOfKey(key);
+  const holders = running.filter(({ store }) => store?.head(slot, key)?.version === version);
+  const reachable = holders.filter(
+    ({ id, isResponsive }) => isResponsive && running.every((other) => network.isConnected(id, other.id)),
+  );
+  if (reachable.length >= majorityOf(world.replicas)) return;
+  const entry = holders[0]?.store?.peek(slot, key);
+  if (entry?.value === undefined || isEvictionExempt(entry)) return;
+  if (world.eviction === "volatile" && entry.expiresAt === 0) return;
+  world.unproven.add(key, { value: new TextDecoder().decode(bareValue(entry).value), atMs: world.nowMs });
 }
 
 /**
@@ -60,6 +83,13 @@ export function withoutEvictedMisses(
       return true;
     if (
       world.excuses(
+        "miss, full purge log",
+        current.some((write) => isListed(world.unproven, write, read)),
+      )
+    )
+      return false;
+    if (
+      world.excuses(
         "miss, wrong clock",
         current.some((write) => mayExpireEarly(world, write)),
       )
@@ -82,9 +112,13 @@ function isReplaced(write: Recorded, last: Recorded | undefined): boolean {
   return last !== undefined && write !== last && write.type === "ok" && write.returnMs <= last.callMs;
 }
 
-export function wasEvicted(world: World, { operation }: Recorded, read: Recorded): boolean {
+export function wasEvicted(world: World, write: Recorded, read: Recorded): boolean {
+  return isListed(world.evicted, write, read);
+}
+
+function isListed(values: EvictedValues, { operation }: Recorded, read: Recorded): boolean {
   if (operation.f !== "set") return false;
-  return world.evicted
+  return values
     .of(operation.key)
     .some(({ value, atMs }) => value === operation.value && atMs <= read.returnMs);
 }

@@ -28,7 +28,7 @@ import { checkBounds } from "../checkers/bounds.ts";
 import { checkFounding } from "../checkers/clusters.ts";
 import { checkEviction } from "../checkers/evictions.ts";
 import { History, type Recorded } from "../checkers/history.ts";
-import { EvictedValues } from "../checkers/misses.ts";
+import { EvictedValues, noteUnprovenValue } from "../checkers/misses.ts";
 import { QuorumChecker } from "../checkers/quorums.ts";
 import { RingRegistry } from "../checkers/rings.ts";
 import { EXCUSED, Violation } from "../checkers/violation.ts";
@@ -143,6 +143,8 @@ export class World implements NodeObserver {
   keepsEntries = false;
   /** The values that stores have evicted for lack of memory. */
   readonly evicted = new EvictedValues();
+  /** The values that may be discarded because a purge log was full and no quorum of holders was reachable. */
+  readonly unproven = new EvictedValues();
   /** Whether stores are kept full. Always false if the scenario sets its own store size. */
   readonly isFull: boolean;
   /** When a node last emitted an event that does not occur in a healthy cluster (virtual ms). */
@@ -176,7 +178,10 @@ export class World implements NodeObserver {
     this.connections = new Connections({ queue, network, codec, digest });
     this.rings = new RingRegistry(options.hashes);
     this.#auditor = new AcknowledgementAuditor(this);
-    listenToMarks((name) => this.count(`mark: ${name}`));
+    listenToMarks((name, entry) => {
+      this.count(`mark: ${name}`);
+      if (name === "absence hidden by a full purge log") noteUnprovenValue(this, entry!); // this mark has one
+    });
     this.defaultReaders = new DefaultReaders(this);
     if (this.hasDefaultReaders) this.history.onSuccess = (call) => this.defaultReaders.follow(call);
     this.#env = {
