@@ -8,11 +8,11 @@
 // by the monotonic clock. Otherwise a clock that is an hour ahead would assign future versions to writes that
 // need no quorum, and no other write could replace their values for an hour.
 //
-// A forward jump of a second or more is a *leap*: either the clock was set, or the machine was suspended
-// together with its monotonic clock (a virtual machine that was paused, saved or migrated). The node cannot
-// tell which, so the time is unknown until the next comparison, one heartbeat later. Meanwhile it neither
-// serves entries that may have expired nor drops entries that may be fresh. A suspended node whose wall clock
-// was not set finds its peers' clocks suddenly ahead, which is also a leap.
+// A forward jump is a *leap*: either the clock was set, or the machine was suspended together with its
+// monotonic clock (a virtual machine that was paused, saved or migrated). The node cannot tell which, so the
+// time is unknown until the next comparison, one round trip later. Meanwhile it neither serves entries that
+// may have expired, nor drops entries that may be fresh, nor starts TTLs that may already be over. A
+// suspended node whose wall clock was not set finds its peers' clocks suddenly ahead, which is also a leap.
 //
 // Before the first comparison with the peers, there is no trusted time to keep: a jump may be correcting a
 // wrong clock. The time is then unknown for one second after the jump.
@@ -23,8 +23,8 @@ import type { Now } from "../state-machine.ts";
 const JUMP_MS_MIN = 100;
 /** A wall clock jump is ignored for this long, which gives heartbeats time to measure the skew again. */
 const HOLD_MS = 1_000;
-/** The smallest forward clock jump that may mean that the machine was suspended. */
-const LEAP_MS_MIN = 1_000;
+/** The smallest rise of the measured skew that counts as a leap. Slow round trips can cause a smaller one. */
+const SKEW_LEAP_MS_MIN = 1_000;
 
 export interface TimeListener {
   /** The wall clock was set: earlier skew measurements are invalid. */
@@ -47,7 +47,7 @@ export class SkewCorrectedClock {
   #isJumpCompared = true;
   #isCompared = false;
   #unknownUntilMs = Number.NEGATIVE_INFINITY;
-  /** True from a forward clock jump of a second or more until the next skew measurement. */
+  /** True from a forward clock jump until the next skew measurement. */
   #isLeapUnresolved = false;
   readonly #listener: TimeListener;
 
@@ -60,7 +60,7 @@ export class SkewCorrectedClock {
   correct(skewMs: number): void {
     this.#isJumpCompared = true;
     const forwardMs = skewMs - this.#skewMs;
-    const isLeap = this.#isCompared && this.#heldOffsetMs === undefined && forwardMs >= LEAP_MS_MIN;
+    const isLeap = this.#isCompared && this.#heldOffsetMs === undefined && forwardMs >= SKEW_LEAP_MS_MIN;
     this.#skewMs = skewMs;
     this.#isCompared = true;
     this.#decide();
@@ -78,14 +78,14 @@ export class SkewCorrectedClock {
     this.#decide();
   }
 
-  /** Ends the uncertainty about the time that a large forward clock jump caused. */
+  /** Ends the uncertainty about the time that a forward clock jump caused. */
   #decide(): void {
     if (!this.#isLeapUnresolved) return;
     this.#isLeapUnresolved = false;
     this.#heldOffsetMs = undefined;
   }
 
-  /** Whether a large forward clock jump still awaits comparison with the peers' clocks. */
+  /** Whether a forward clock jump still awaits comparison with the peers' clocks. */
   get isLeapUnresolved(): boolean {
     return this.#isLeapUnresolved;
   }
@@ -113,7 +113,7 @@ export class SkewCorrectedClock {
 
   #jumped({ monoMs }: Now, forwardMs: number): void {
     this.#listener.jumped();
-    if (forwardMs >= LEAP_MS_MIN) this.#listener.leapt(forwardMs);
+    if (forwardMs > 0) this.#listener.leapt(forwardMs);
     // Clock skew that was measured before the wall clock jumped is no longer valid.
     this.#isJumpCompared = false;
     if (!this.#isCompared) {
@@ -124,6 +124,6 @@ export class SkewCorrectedClock {
     // The old correction was valid only for the clock as it was before the jump.
     this.#skewMs = 0;
     this.#heldUntilMs = monoMs + HOLD_MS;
-    if (forwardMs >= LEAP_MS_MIN) this.#isLeapUnresolved = true;
+    if (forwardMs > 0) this.#isLeapUnresolved = true;
   }
 }

@@ -939,4 +939,16 @@ describe("NodeCore", () => {
     const leaps = cluster.events.filter(({ event }) => event.type === "clockLeapt");
     expect(leaps).toEqual([{ node: "n2", event: { type: "clockLeapt", ms: 3_600_000 } }]);
   });
+
+  test("get misses an entry that expired while the cluster's machine was paused for under a second", () => {
+    const cluster = started();
+    const change = { type: "set", value: new Uint8Array([118]), format: 1, ttlMs: 600 } as const;
+    cluster.answer(cluster.set("n1", "a", "", { change: { ...change, condition: "none", ifVersion: 0 } }));
+    expect(cluster.get("n1", "a")).toBe("v");
+
+    for (const name of NAMES) cluster.clocksAheadMs.set(name, 800);
+    cluster.run(100);
+
+    expect(cluster.get("n1", "a")).toBeUndefined();
+  });
 });

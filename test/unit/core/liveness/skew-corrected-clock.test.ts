@@ -130,11 +130,19 @@ describe("SkewCorrectedClock", () => {
       expect(leaps).toHaveLength(1);
     });
 
-    test("reports the time as known when the jump is under a second", () => {
-      const { time, leaps } = leapt(900);
+    test.each([101, 900])("reports the time as unknown after a jump of only %i ms", (ms) => {
+      const { time, leaps } = leapt(ms);
+
+      expect(leaps).toEqual([ms]);
+      expect(time.isKnown(now(30, ms))).toBe(false);
+    });
+
+    test("adopts the new time without a comparison when the jump is at most 100 ms", () => {
+      const { time, leaps } = leapt(100);
 
       expect(leaps).toEqual([]);
-      expect(time.isKnown(now(30, 900))).toBe(true);
+      expect(time.isKnown(now(30, 100))).toBe(true);
+      expect(time.at(now(30, 100))).toEqual(now(30, 100));
     });
   });
 
