@@ -11,7 +11,7 @@ import { queueMicrotask, setImmediate } from "../../io/time/real-timers.ts";
 import { requestBytes } from "../core/flow-control/link-load.ts";
 import type { Waiter } from "../driver/waiters.ts";
 import type { OrderedCall } from "./ordered-call.ts";
-import { PacedCalls, type Pacer } from "./paced-calls.ts";
+import { isWait, PacedCalls, type Pacer } from "./paced-calls.ts";
 
 /** The most calls in a turn that is no burst, and their bytes. A busy web server's turns stay below both. */
 const ORDINARY_CALLS_MAX = 256;
@@ -110,7 +110,7 @@ function maybeFollow(call: OrderedCall): boolean {
   chain.last = call;
   if (!(burst instanceof PacedCalls)) return false;
   // A wait for another client's load must not keep a burst open: bursts that pile up mean an overload.
-  if (call.step.kind === "unordered" && !burst.isHolding) return false;
+  if (!(isWait(call) ? burst.isHolding : burst.isOpen)) return false;
   call.hasDefaultTimeout = true;
   burst.include(call);
   return true;

@@ -139,6 +139,10 @@ export class PacedCalls implements CallSet {
     return Math.min(this.#endMs, progressMs + this.#limits.timeoutMs);
   }
 
+  get isOpen(): boolean {
+    return this.#unsettled > 0;
+  }
+
   get isHolding(): boolean {
     return this.#next < this.#held.length;
   }
@@ -283,13 +287,16 @@ export class PacedCalls implements CallSet {
     this.#pacer.sets.delete(this);
     this.#pacer.bursts.delete(this);
     this.#pacer.keys -= this.#held.length;
-    this.#held.length = this.#next = 0;
+    this.#held.length = this.#launched.length = this.#next = 0;
     this.#release?.();
   }
 }
 
-/** A long poll is answered whether or not anything moves. */
-function isProgress({ step }: OrderedCall, result: CallResult): boolean {
-  if (result instanceof Error) return !isTransient(result);
-  return step.kind !== "unordered" || !isLongPoll(step.request);
+function isProgress(call: OrderedCall, result: CallResult): boolean {
+  return result instanceof Error ? !isTransient(result) : !isWait(call);
+}
+
+/** Whether the call is a long poll, which is answered whether or not anything moves. */
+export function isWait({ step }: OrderedCall): boolean {
+  return step.kind === "unordered" && isLongPoll(step.request);
 }

@@ -100,6 +100,27 @@ describe("a burst that takes longer than the timeout succeeds", () => {
     expect(loadsAlone).toBe(0);
   });
 
+  test.each([
+    ["while it holds calls back", COUNT / 2],
+    ["after its last call has started", 260],
+  ])(
+    "with locks that must ask again %s, although single requests take over a second",
+    async (_when, count) => {
+      const { world, own } = await startScene();
+      const processors = new Processors(world.queue, 2, SLOWNESS / 4);
+      world.connections.processors = processors;
+      const endMs = world.nowMs + 6_000;
+      processors.runQueueMs = (process) =>
+        process instanceof SimulatedApplication || world.nowMs > endMs ? 0 : 100;
+
+      const failures = await own((cache) =>
+        failuresOf(times(count, (n) => cache.lock(`k${n}`, { lease: "1s" }).then((lock) => lock.release()))),
+      );
+
+      expect(failures.map(({ message }) => message)).toEqual([]);
+    },
+  );
+
   test("with locks whose lease is shorter than their wait in the burst", async () => {
     const { own } = await startSlowScene();
 

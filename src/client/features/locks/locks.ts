@@ -10,6 +10,7 @@ import { TIMER_MS_MAX } from "../../calls/arguments.ts";
 import { PerKeyWaitQueues } from "../../calls/per-key-wait-queues.ts";
 import { closedError } from "../../driver/call-errors.ts";
 import type { ClientDriver } from "../../driver/client-driver.ts";
+import type { ChainedWaiter } from "../../order/bursts.ts";
 import type { OrderedCalls } from "../../order/ordered-calls.ts";
 import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
@@ -45,25 +46,22 @@ export class Locks {
     };
   }
 
-  /**
-   * @param isHeld Whether the caller has the lock. Its requests then go ahead of the client's other calls.
-   */
+  /** @param placeOf Returns the next request's place among the client's other calls. */
   askOf(
     { key, timeoutMs, hasDefaultTimeout }: Pick<LockPlan, "key" | "timeoutMs" | "hasDefaultTimeout">,
-    isHeld = (): boolean => false,
+    placeOf = (): Pick<ChainedWaiter, "priority" | "chain"> => ({ priority: "single" }),
   ): SendLockRequest {
     const driver = this.#driver;
     return lockRequestSender(key, driver.hashes, (request, onHeldBack) => {
       const waitMs = request.kind === "queue" ? request.waitMs : 0;
       const sent = request.kind === "write" ? { write: driver.options.write, ...request } : request;
-      const priority = isHeld() ? "urgent" : "single";
       const askedMs = driver.nowMs();
       // A long poll makes no progress, so it is no part of a burst.
       const limits = { timeoutMs: timeoutMs + waitMs, hasDefaultTimeout: hasDefaultTimeout && waitMs === 0 };
       return new Promise((resolve, reject) =>
         this.#order.start({ kind: "unordered", request: sent }, limits, {
           isSubCall: true,
-          priority,
+          ...placeOf(),
           settle: (result) => (result instanceof Error ? reject(result) : resolve(result)),
           launched: () => onHeldBack(driver.nowMs() - askedMs),
         }),
@@ -79,10 +77,13 @@ export class Locks {
       if (this.#driver.isClosed) throw closedError("no");
       const { wallMs } = this.#driver;
       const parameters = { id: randomUUID(), leaseMs, waitMs, as, wallMs, arrivedAt: arrivalTime(wallMs()) };
-      const call: LockCall = new LockCall(
-        this.askOf(plan, () => call.machine.token !== 0),
-        parameters,
-      );
+      // A call that began in a burst acquires in it. One that may wait repeats a request that times out.
+      const chain = plan.hasDefaultTimeout === true && waitMs === 0 ? { last: undefined } : undefined;
+      const ask = this.askOf(plan, () => ({
+        priority: call.machine.token === 0 ? "single" : "urgent",
+        chain: call.machine.phase === "asking" ? chain : undefined,
+      }));
+      const call: LockCall = new LockCall(ask, parameters);
       call.clusterChanged(this.#driver.cluster.replacedMs);
       const stopListening = signal && listenForAbort(signal, () => void call.leave());
       this.#calls.add(call);
