@@ -107,8 +107,7 @@ export class RingLifecycle {
       ringId: cluster.ringId,
       plan: cluster.plan,
       plannedRingId: cluster.targetRingId,
-      // A cluster that is still being started has no writes to wait for.
-      ringAgeMs: slots.hasWritten ? now.monoMs - slots.adoptedMs : Number.POSITIVE_INFINITY,
+      ringAgeMs: now.monoMs - slots.adoptedMs,
       settlingMs: cluster.isSettled ? Math.min(slots.settledMs, now.monoMs) - slots.adoptedMs : 0,
       outdated: cluster.outdated,
       isFilled: this.#isFilled(),

@@ -1,6 +1,6 @@
 // Mutants of the steps of a ring change. `controls.ts` lists them.
 
-import { SlotStates } from "../../../src/core/cluster/slot-states.ts";
+import { LiveClusterView } from "../../../src/core/liveness/live-cluster-view.ts";
 import { GossipSender } from "../../../src/core/membership/gossip-sender.ts";
 import { isInTransit, recordsOf } from "../../../src/core/messages/members.ts";
 import { PROTOCOL_MIN } from "../../../src/core/messages/protocol.ts";
@@ -20,12 +20,17 @@ class SingleStepper extends WrappedNode {
 class HastyArbiter extends WrappedNode {
   /** Also skips the pause between steps, because a simulated copy nearly always ends within it. */
   override step(input: Input, now: Now): readonly Effect[] {
-    const original = Object.getOwnPropertyDescriptor(SlotStates.prototype, "hasWritten")!;
-    Object.defineProperty(SlotStates.prototype, "hasWritten", { get: () => false });
+    const original = Object.getOwnPropertyDescriptor(LiveClusterView.prototype, "plan")!;
+    Object.defineProperty(LiveClusterView.prototype, "plan", {
+      get() {
+        const plan = original.get!.call(this);
+        return plan && { ...plan, isContinued: false };
+      },
+    });
     try {
       return this.#step(input, now);
     } finally {
-      Object.defineProperty(SlotStates.prototype, "hasWritten", original);
+      Object.defineProperty(LiveClusterView.prototype, "plan", original);
     }
   }
 
