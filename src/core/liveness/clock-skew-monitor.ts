@@ -68,9 +68,20 @@ export class ClockSkewMonitor {
 
   /** Whether this node's clock is trusted: its skew was measured, or there are too few peers to do so. */
   isTimeKnown(now: Now): boolean {
-    if (!this.#isComparable()) return !this.#parts.time.isLeapUnresolved;
+    if (this.#awaitsLeapCheck()) return false;
+    if (!this.#isComparable()) return true;
     if (!this.#parts.time.isKnown(now)) return false;
     return this.#isCompared || this.#hasWaited;
+  }
+
+  /**
+   * Whether a forward clock jump keeps the time unknown. After a jump of under a second, a node without a
+   * reachable peer goes on with the calls that need no quorum, since no comparison is to come.
+   */
+  #awaitsLeapCheck(): boolean {
+    const { time, heartbeats } = this.#parts;
+    if (!time.isLeapUnresolved) return false;
+    return time.isLeapLong || (heartbeats.isAnyReachable && heartbeats.skewsMs().length === 0);
   }
 
   /** Applies the measured skew. To be called every 50 ms. */
@@ -130,7 +141,7 @@ export class ClockSkewMonitor {
    */
   #awaitsPeerClock(): boolean {
     const { time, heartbeats } = this.#parts;
-    if (time.isLeapUnresolved && this.#ringSize() === 2 && heartbeats.skewsMs().length === 0) return true;
+    if (this.#awaitsLeapCheck() && this.#ringSize() === 2 && heartbeats.skewsMs().length === 0) return true;
     this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
     return time.isLeapUnresolved && heartbeats.isAnyReachable && this.#unresolvedRounds <= COMPARISON_ROUNDS;
   }

@@ -23,8 +23,11 @@ import type { Now } from "../state-machine.ts";
 const JUMP_MS_MIN = 100;
 /** A wall clock jump is ignored for this long, which gives heartbeats time to measure the skew again. */
 const HOLD_MS = 1_000;
-/** The smallest rise of the measured skew that counts as a leap. Slow round trips can cause a smaller one. */
-const SKEW_LEAP_MS_MIN = 1_000;
+/**
+ * After a leap of this size, a node that cannot compare does not trust its time. A smaller rise of the
+ * measured skew is no leap at all, because slow round trips can cause it.
+ */
+const LONG_LEAP_MS_MIN = 1_000;
 
 export interface TimeListener {
   /** The wall clock was set: earlier skew measurements are invalid. */
@@ -47,8 +50,8 @@ export class SkewCorrectedClock {
   #isJumpCompared = true;
   #isCompared = false;
   #unknownUntilMs = Number.NEGATIVE_INFINITY;
-  /** True from a forward clock jump until the next skew measurement. */
-  #isLeapUnresolved = false;
+  /** The largest forward clock jump since the last skew measurement; 0 for none. */
+  #leapMs = 0;
   readonly #listener: TimeListener;
 
   constructor(now: Now, listener: TimeListener = NO_LISTENER) {
@@ -60,7 +63,7 @@ export class SkewCorrectedClock {
   correct(skewMs: number): void {
     this.#isJumpCompared = true;
     const forwardMs = skewMs - this.#skewMs;
-    const isLeap = this.#isCompared && this.#heldOffsetMs === undefined && forwardMs >= SKEW_LEAP_MS_MIN;
+    const isLeap = this.#isCompared && this.#heldOffsetMs === undefined && forwardMs >= LONG_LEAP_MS_MIN;
     this.#skewMs = skewMs;
     this.#isCompared = true;
     this.#decide();
@@ -80,14 +83,19 @@ export class SkewCorrectedClock {
 
   /** Ends the uncertainty about the time that a forward clock jump caused. */
   #decide(): void {
-    if (!this.#isLeapUnresolved) return;
-    this.#isLeapUnresolved = false;
+    if (this.#leapMs === 0) return;
+    this.#leapMs = 0;
     this.#heldOffsetMs = undefined;
   }
 
   /** Whether a forward clock jump still awaits comparison with the peers' clocks. */
   get isLeapUnresolved(): boolean {
-    return this.#isLeapUnresolved;
+    return this.#leapMs > 0;
+  }
+
+  /** Whether that jump was of a second or more. */
+  get isLeapLong(): boolean {
+    return this.#leapMs >= LONG_LEAP_MS_MIN;
   }
 
   /** The ms currently added to the wall clock: the measured skew, or an amount that cancels a jump. */
@@ -95,9 +103,9 @@ export class SkewCorrectedClock {
     return this.#heldOffsetMs === undefined ? this.#skewMs : this.#heldOffsetMs - this.#offsetMs;
   }
 
-  /** Whether the time is trusted. It is not while a clock jump awaits comparison with the peers' clocks. */
+  /** Whether the time can be trusted without a comparison with the peers' clocks. */
   isKnown({ monoMs }: Now): boolean {
-    return !this.#isLeapUnresolved && monoMs >= this.#unknownUntilMs;
+    return !this.isLeapLong && monoMs >= this.#unknownUntilMs;
   }
 
   /** Returns `now` with its wall time corrected for skew, and detects clock jumps. Call it on every input. */
@@ -124,6 +132,6 @@ export class SkewCorrectedClock {
     // The old correction was valid only for the clock as it was before the jump.
     this.#skewMs = 0;
     this.#heldUntilMs = monoMs + HOLD_MS;
-    if (forwardMs > 0) this.#isLeapUnresolved = true;
+    this.#leapMs = Math.max(this.#leapMs, forwardMs);
   }
 }

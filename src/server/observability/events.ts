@@ -96,7 +96,7 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
   quarantined: ["quarantines_total", "Times a member was quarantined for forged messages"],
   overload: ["overload_changes_total", "Times this node started or stopped shedding load"],
   stalled: [STALLED, "Time the event loop was stalled"],
-  clockLeapt: ["clock_leaps_total", "Times the wall clock went forward by a second or more at once"],
+  clockLeapt: ["clock_leaps_total", "Times the wall clock went forward by more than 100 ms at once"],
   genesis: ["genesis_total", "Clusters that this node bootstrapped or discovered"],
   waitingForSeeds: ["seed_waits_total", "Times this node logged that it is waiting for its seeds"],
   ringChanged: ["ring_changes_total", "Times this node switched to a new slot assignment"],

@@ -231,6 +231,25 @@ describe("ClockSkewMonitor", () => {
       expect(watch.readObstacle(leapt(200))).toBeDefined();
     });
 
+    test.each([2, 3])(
+      "blocks reads after a jump of 150 ms only while a reachable peer has not answered, in a ring of %i",
+      (members) => {
+        const { watch, measured, time } = makeWatch(members);
+        const stepped = (ms: number) => ({ ...at(ms), wallMs: at(ms).wallMs + 150 });
+        measured.skewMs = 0;
+        watch.heard();
+        time.at(stepped(100));
+        Object.assign(measured, { skewMs: undefined, isAnyReachable: true });
+        watch.review();
+        expect(watch.readObstacle(stepped(200))).toMatch("not yet measured");
+
+        measured.isAnyReachable = false;
+        watch.review();
+
+        expect(watch.writeObstacle(stepped(200))).toBeUndefined();
+      },
+    );
+
     test("blocks reads in a ring of two until the silent other node has left the ring", () => {
       const { watch, time, cluster } = afterLeap(2);
       for (let round = 0; round < 1_000; round++) watch.review();

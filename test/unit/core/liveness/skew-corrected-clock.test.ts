@@ -130,11 +130,11 @@ describe("SkewCorrectedClock", () => {
       expect(leaps).toHaveLength(1);
     });
 
-    test.each([101, 900])("reports the time as unknown after a jump of only %i ms", (ms) => {
+    test.each([101, 900])("reports a leap that awaits comparison after a jump of only %i ms", (ms) => {
       const { time, leaps } = leapt(ms);
 
       expect(leaps).toEqual([ms]);
-      expect(time.isKnown(now(30, ms))).toBe(false);
+      expect([time.isLeapUnresolved, time.isLeapLong]).toEqual([true, false]);
     });
 
     test("adopts the new time without a comparison when the jump is at most 100 ms", () => {
