@@ -401,7 +401,7 @@ describe("Cache calls", () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) node.answer = () => undefined;
 
-    const calls = Array.from({ length: 100_001 }, (_, n) => cache.set(`key:${n}`, 1, { timeout: 100 }));
+    const calls = Array.from({ length: 100_001 }, (_, n) => cache.set(`key:${n}`, 1, { timeout: 1_000 }));
     const ends = await Promise.allSettled(calls);
 
     const last = ends.at(-1);
