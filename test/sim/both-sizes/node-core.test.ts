@@ -180,9 +180,12 @@ describe("NodeCore", () => {
     }
   });
 
-  test("a join sends clients at most three topology updates, which list only the new member", () => {
+  test("a join sends clients an update for each ring and one when the joiner is active, which list only the joiner", () => {
     const cluster = started();
     cluster.input("n1", { kind: "clientOpened", client: 1 });
+    const rings = () =>
+      cluster.events.filter(({ node, event }) => node === "n1" && event.type === "ringChanged").length;
+    const ringsBefore = rings();
 
     cluster.start("n6");
     cluster.runUntil(() => cluster.isSettled, 20_000);
@@ -191,7 +194,7 @@ describe("NodeCore", () => {
     const told = cluster.published.filter(({ node }) => node === "n1").map(({ update }) => update);
     const known = told.at(-1)?.ringId;
     expect(known).toBe(cluster.nodes.get("n6")!.core.view.ring!.id);
-    expect(told.length).toBeLessThanOrEqual(3);
+    expect(told).toHaveLength(rings() - ringsBefore + 1);
     for (const update of told)
       expect(update).toMatchObject({ kind: "topologyUpdate", members: [{ id: "n6" }], gone: [] });
   });
