@@ -309,14 +309,14 @@ test("get, touch, destroy and set fail by their own deadline when earlier saves 
 
 test("get waits for earlier saves that succeed when the event loop is blocked beyond the timeout", async () => {
   const store = new RingholdStore({ cache });
-  const saves = [1, 2].map((step) => store.set("blocked", { cookie: {}, step }).catch(() => {}));
+  const saves = [1, 2].map((step) => store.set("blocked", { cookie: {}, step }));
   const loaded = store.get("blocked");
 
   await new Promise(setImmediate);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200);
 
-  expect(await loaded).toEqual({ cookie: {}, step: 2 });
-  await Promise.all(saves);
+  const [session] = await Promise.all([loaded, ...saves]);
+  expect(session).toEqual({ cookie: {}, step: 2 });
 });
 
 test("set copies a loaded session to another ID, and to another store", async () => {
