@@ -387,9 +387,13 @@ export class Heartbeats {
    */
   leapt(now: Now): void {
     this.#ignorePongsBeforeMs = now.monoMs;
-    for (const peer of this.#peers.values()) peer.answeredMs = Number.NEGATIVE_INFINITY;
     this.wallClockSet();
     this.stalled(LONG_STALL_MS, now);
+  }
+
+  /** Forgets which pings were answered, so that only new pongs count for the membership lease. */
+  forgetAnswers(): void {
+    for (const peer of this.#peers.values()) peer.answeredMs = Number.NEGATIVE_INFINITY;
   }
 
   deadline(): number {

@@ -13,6 +13,7 @@
 // time is unknown until the next comparison, one round trip later. Meanwhile it neither serves entries that
 // may have expired, nor drops entries that may be fresh, nor starts TTLs that may already be over. A
 // suspended node whose wall clock was not set finds its peers' clocks suddenly ahead, which is also a leap.
+// After a leap of under a second, a node that can reach no peer goes on without the comparison.
 //
 // Before the first comparison with the peers, there is no trusted time to keep: a jump may be correcting a
 // wrong clock. The time is then unknown for one second after the jump.
@@ -24,10 +25,11 @@ const JUMP_MS_MIN = 100;
 /** A wall clock jump is ignored for this long, which gives heartbeats time to measure the skew again. */
 const HOLD_MS = 1_000;
 /**
- * After a leap of this size, a node that cannot compare does not trust its time. A smaller rise of the
- * measured skew is no leap at all, because slow round trips can cause it.
+ * After a leap of this size, a node gives up its membership lease and its requests in flight, and does not
+ * trust a time that it cannot compare. A smaller rise of the measured skew is no leap at all, because slow
+ * round trips can cause it.
  */
-const LONG_LEAP_MS_MIN = 1_000;
+export const LONG_LEAP_MS_MIN = 1_000;
 
 export interface TimeListener {
   /** The wall clock was set: earlier skew measurements are invalid. */

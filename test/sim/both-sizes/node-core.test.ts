@@ -943,6 +943,23 @@ describe("NodeCore", () => {
     expect(leaps).toEqual([{ node: "n2", event: { type: "clockLeapt", ms: 3_600_000 } }]);
   });
 
+  test.each([
+    ["written", 150],
+    ["written", 999],
+    ["failed", 1_000],
+  ])(
+    "set answers %s when its coordinator's clock jumps %i ms ahead while it waits for replicas",
+    (kind, ms) => {
+      const cluster = started(["n1", "n2", "n3"]);
+      const id = cluster.set("n1", "a", "v");
+
+      cluster.clocksAheadMs.set("n1", ms);
+      cluster.input("n1", { kind: "tick" });
+
+      expect(cluster.answer(id)).toMatchObject({ kind });
+    },
+  );
+
   test("get misses an entry that expired while the cluster's machine was paused for under a second", () => {
     const cluster = started();
     const change = { type: "set", value: new Uint8Array([118]), format: 1, ttlMs: 600 } as const;

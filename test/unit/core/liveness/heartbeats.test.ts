@@ -218,6 +218,8 @@ describe("Heartbeats", () => {
     heartbeats.leapt(at(110));
     heartbeats.pong(B, pong(100, 20, { wallMs: 60_000 }), at(120));
 
+    expect(heartbeats.answeredMs(B)).toBe(0);
+    heartbeats.forgetAnswers();
     expect(heartbeats.answeredMs(B)).toBe(Number.NEGATIVE_INFINITY);
     expect(heartbeats.skewsMs()).toEqual([]);
     heartbeats.tick(at(120));
