@@ -24,7 +24,10 @@ class Passage {
       this.#replies += chunk.toString("latin1");
       this.#onReply();
     });
-    this.#server.on("close", () => client.destroy());
+    this.#server.on("close", () => {
+      client.destroy();
+      this.#onReply();
+    });
     for (const socket of [client, this.#server]) socket.on("error", () => {});
     client.on("close", () => this.#server.destroy());
     client.on("data", (chunk: Buffer) => {
@@ -65,7 +68,6 @@ class Passage {
       if (this.#server.destroyed) return "";
       await new Promise<void>((resolve) => {
         this.#onReply = resolve;
-        this.#server.once("close", () => resolve());
       });
     }
   }

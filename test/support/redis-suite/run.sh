@@ -80,6 +80,7 @@ for unit in "${units[@]}"; do
   (cd "$suite" && timeout 300 ./runtest --host 127.0.0.1 --port "$port" --clients 1 --singledb --ignore-encoding \
     --ignore-digest --durable --tags "-needs:debug -needs:repl -needs:save -needs:reset -needs:config-maxmemory" \
     --skiptest "/BZ" --single "$unit") >"$log" 2>&1
+  [ $? -ne 124 ] || { echo "$unit: stopped after 300 s, so its count is incomplete"; status=1; }
   plain=$(sed 's/\x1b\[[0-9;]*m//g' "$log")
   passed=$(grep -c '^\[ok\]' <<<"$plain")
   failed=$(grep -c -E '^\[(err|exception)\]' <<<"$plain")
