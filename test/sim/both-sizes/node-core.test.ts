@@ -960,6 +960,18 @@ describe("NodeCore", () => {
     },
   );
 
+  test("get from any replica returns the value when the clock of a lone survivor jumps 150 ms ahead", () => {
+    const cluster = started(["n1", "n2", "n3"]);
+    cluster.answer(cluster.set("n1", "a", "v"));
+    for (const name of ["n2", "n3"]) cluster.kill(name);
+    cluster.run(6_000);
+
+    cluster.clocksAheadMs.set("n1", 150);
+    const id = cluster.request("n1", { kind: "get", key: "a", read: "any", want: "value", notAfter: 0 });
+
+    expect(cluster.answer(id)).toMatchObject({ kind: "got", found: true });
+  });
+
   test("get misses an entry that expired while the cluster's machine was paused for under a second", () => {
     const cluster = started();
     const change = { type: "set", value: new Uint8Array([118]), format: 1, ttlMs: 600 } as const;
