@@ -89,7 +89,7 @@ function memory(): readonly Row[] {
     [
       "evictions and deletes that a node remembers until the other replicas confirm them",
       `${count("core/eviction PURGES_MAX")}; a snapshot keeps none`,
-      "a value that the node lacks, and may have evicted, stays only if a quorum holds it. While the deciding replica is unreachable, an ordinary entry becomes a miss, and reads of a pinned one fail. If a replica restarts empty, calls on such a lock fail until its lease is over. After a full restart, such a value is discarded",
+      "a value that the node lacks, and may have evicted, stays only if a quorum holds it. While the deciding replica is unreachable, an ordinary entry becomes a miss, and reads of a pinned one fail. If a replica restarts empty while a lock is in that state, or in doubt after a `clear()`, that replica is not ready and calls on the lock fail until its lease is over, even if it was released. After a full restart, such a value is discarded",
     ],
     [
       "clients queued for [locks](../locks.md)",
