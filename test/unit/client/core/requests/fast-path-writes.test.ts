@@ -5,6 +5,7 @@ import type { RingId } from "../../../../../src/base/ids.ts";
 import { CLIENT_TIMING } from "../../../../../src/client/core/contract/timeouts-and-limits.ts";
 import type { Replicate, ReplicateReply } from "../../../../../src/core/messages/replicas.ts";
 import type { WriteRequest } from "../../../../../src/core/messages/requests.ts";
+import { FAST_PATH_MS } from "../../../../../src/core/shared/failover-timing.ts";
 import { failure, Harness, type ScriptedNode } from "../core-harness.ts";
 
 const connected = (options: ConstructorParameters<typeof Harness>[0] = {}): Harness =>
@@ -172,6 +173,29 @@ describe("ClientCore with sets of its own", () => {
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
     expect(requestsTo(second!, "write")).toEqual([expect.objectContaining({ attempt: 2 })]);
   });
+
+  test.each([
+    [500, "single"],
+    [3_000, "bulk"],
+  ] as const)(
+    "%i %s sets succeed soon after a stall of all replicas has ended their fast path",
+    (count, priority) => {
+      const harness = new Harness({ nodes: 3, timing: { directBytesMax: 1_000 } });
+      // The windows of distant nodes hold all these sets.
+      for (const node of harness.nodes) node.delayMs = 50;
+      harness.start();
+      harness.advance(2_000);
+
+      for (const node of harness.nodes)
+        node.answer = (request) => (request.kind === "replicate" ? undefined : 0);
+      for (let index = 0; index < count; index++) harness.set(`key${index}`, 20_000, { priority });
+      harness.advance(FAST_PATH_MS + 600);
+
+      expect([...harness.settled.values()].filter(({ result }) => !(result instanceof Error))).toHaveLength(
+        count,
+      );
+    },
+  );
 
   test("goes on at once when the link to the first replica breaks", () => {
     const harness = connected();
